@@ -92,7 +92,7 @@ DIFFERENCES = [
     Difference(["backup_and_restore"], objects="part", facts=["^complete again"]),
     Difference(["backup_and_restore"], objects="version$|unfinished", absent=LEFT_BEHIND),
 
-    # See larder-offsite(7), 'Copies by hand'. rclone adds the attributes of its files as metadata.
+    # See larder-mirror(7). rclone adds the attributes of its files as metadata.
     Difference(["mirror_and_back"], objects=ALL_OBJECTS,
                facts=[TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
     Difference(["mirror_and_back"], objects="folder", absent=LEFT_BEHIND),

@@ -546,7 +546,7 @@ static enum comparison refuse_empty(const struct follower *follower, size_t coun
         about_allow_empty = ". --allow-empty has been used up";
 
     output_error("stopped, because SOURCE has no objects but TARGET has some. Check the names in "
-                 "SOURCE. If the store was lost, restore it as in larder-offsite(7). To delete the "
+                 "SOURCE. If the store was lost, restore it as in larder-mirror(7). To delete the "
                  "objects in TARGET, run this command once with --allow-deletions %zu%s",
                  advised_count(follower, count), about_allow_empty);
     return COMPARISON_REFUSED;
@@ -606,7 +606,7 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             "event=deletions_withheld objects=%zu why=\"only TARGET has these objects, and %s. "
             "Either the store has lost them, or clients have deleted them. To bring back a lost "
             "object, run 'larder offsite restore PATH'. Without PATH, deleted objects return too; "
-            "see larder-offsite(7), 'Withheld deletions'. To move them all, and all "
+            "see larder-mirror(7), 'Withheld deletions'. To move them all, and all "
             "that differ, into " RCLONE_REMOVED
             ", run this command once with --allow-deletions %zu or more\"",
             count, doubt, advised_count(follower, count));
@@ -625,7 +625,7 @@ static bool add_missing(struct follower *follower, struct extras *extras)
             LOG_ERROR, "follow",
             "event=overwrites_withheld why=\"%s. Either clients have overwritten the objects "
             "logged as 'differs', or they are newer in TARGET. To bring back a newer one, see "
-            "larder-offsite(7), 'Withheld deletions'. To overwrite them all in TARGET, and keep "
+            "larder-mirror(7), 'Withheld deletions'. To overwrite them all in TARGET, and keep "
             "the old files in " RCLONE_REMOVED ", run this "
             "command once with --allow-deletions %zu\"",
             doubt, advised_count(follower, 1));
