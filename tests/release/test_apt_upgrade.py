@@ -36,6 +36,7 @@ S3 = ("curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGN
       " -u app:$(cat secret)")
 RELEASE_0_1_0 = "86706ca"  # This is a commit of that release.
 # dpkg asks about an edited server.conf. The empty line accepts the default, which keeps the file.
+RESCUE = "tools/manual/internals/larder-by-hand.7.md", "Rescue a temporary directory"
 UPGRADE = "echo | timeout 300 apt install -y /new/larder_*.deb"
 
 
@@ -206,7 +207,7 @@ class AptUpgradeTest(ContainerTest):
 
         # The service has stopped, so larder has moved the files aside. Only the manual's second step remains.
         saved = self.inside("journalctl -t larder-server | grep -o '/[a-z/]*/larder-rescued[^,]*'")
-        _, move = procedures.steps("tools/manual/larder-disks.7.md", "Rescue a temporary directory")
+        _, move = procedures.steps(*RESCUE)
         self.inside("\n".join([f"saved={saved}", *move]).replace("NAME", "old"))
         self.job("intact")
 
@@ -215,7 +216,7 @@ class AptUpgradeTest(ContainerTest):
         self.job("refuses 'will delete /var/tmp/old' larder disk add --allow-shared /srv/a")
         self.assertEqual(self.served_version(), "0.1.0")
 
-        steps = procedures.steps("tools/manual/larder-disks.7.md", "Rescue a temporary directory")
+        steps = procedures.steps(*RESCUE)
         self.inside("\n".join(line for step in steps for line in step).replace("NAME", "old"))
         self.job("""
             intact

@@ -19,6 +19,6 @@ for private in /tmp/systemd-private-*-"$1"-* /var/tmp/systemd-private-*-"$1"-*; 
     saved=$(mktemp -u "$parent/larder-rescued.XXXXXXXXXX")
     if mv -T "$private" "$saved"; then
         echo "larder: moved the store's files from ${private%/*} to $saved, because systemd would have" \
-            "deleted them. Before the next reboot, follow larder-disks(7), 'Rescue a temporary directory'." >&2
+            "deleted them. Before the next reboot, follow larder-by-hand(7), 'Rescue a temporary directory'." >&2
     fi
 done

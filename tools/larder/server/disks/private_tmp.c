@@ -20,7 +20,7 @@ void private_tmp_warn(const char *path)
     output_error(
         "warning: systemd will delete %s when the service stops or restarts (PrivateTmp=). "
         "First follow "
-        "larder-disks(7), 'Rescue a temporary directory'",
+        "larder-by-hand(7), 'Rescue a temporary directory'",
         path);
 }
 

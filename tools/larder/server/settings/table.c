@@ -188,9 +188,8 @@ static const struct setting_spec rows[] = {
      .effect = "Uploads that ask for AES256 will fail unless all disks are declared as encrypted."},
     {"client-keys", OPTION_SWITCH, NULL,
      HELP("let S3 clients encrypt objects with their own keys (SSE-C); LARDER_CLIENT_KEYS=on does "
-          "the same. The store remembers this, and a store from before 1.5.0 begins with "
-          "--no-client-keys",
-          "on"),
+          "the same. The store remembers this",
+          "on in a new store"),
      .variable = "LARDER_CLIENT_KEYS", .to = TO_MASTER, .memory = BY_STORE, .reset = "true",
      .effect = "S3 clients can then store encrypted objects.", .rule = RULE_CLIENT_KEYS},
     {"wake-hours", OPTION_TEXT, "FROM-TO",
