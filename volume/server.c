@@ -28,6 +28,7 @@
 #include "common/base/beat.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/base/memory_budget.h"
 #include "common/base/pool.h"
 #include "common/base/thread.h"
 #include "common/gather/slow_sources.h"
@@ -52,7 +53,6 @@
 #include "volume/objects/backfill.h"
 #include "volume/objects/deposits.h"
 #include "volume/objects/early_join.h"
-#include "volume/objects/memory_budget.h"
 #include "volume/objects/verified_cache.h"
 #include "volume/requests/hold.h"
 #include "volume/requests/metrics.h"
@@ -102,6 +102,7 @@ struct server {
     struct registrar *registrar;    /* runs on lane 0; NULL without --master */
     struct loop_timer *check_timer; /* runs on lane 0 */
     struct loop_timer *owner_timer; /* runs on lane 0 */
+    struct memory_budget budget, bodies;
     struct pool *check_pool;
     struct check checks[CHECKS];
     uint64_t drain_until; /* loop_now_ms() at which the loops stop even if they are busy */
@@ -360,8 +361,9 @@ static enum status open_directory(struct server *server, const struct disk *disk
 }
 
 /* Creates the state that requests share. The volume's directory must be open. */
-static enum status make_service(struct service *service)
+static enum status make_service(struct server *server)
 {
+    struct service *service = &server->service;
     int meta_fd = subvolumes_meta_fd(service->disks);
     service->name = store_name_new(meta_fd);
     service->pulls = pulls_new();
@@ -372,8 +374,9 @@ static enum status make_service(struct service *service)
     service->slow = slow_sources_new();
     service->holds = holds_new();
     service->verified = verified_cache_new();
-    service->budget = memory_budget_new(MEMORY_BUDGET_BYTES);
-    service->bodies = memory_budget_new(MEMORY_BUDGET_BYTES);
+    server->budget.total = server->bodies.total = MEMORY_BUDGET_BYTES;
+    service->budget = &server->budget;
+    service->bodies = &server->bodies;
     service->chunks = put_chunks_new();
     service->huge_chunks = put_huge_chunks_new();
     service->backfills = backfills_new();
@@ -390,7 +393,7 @@ static enum status start_all(struct server *server, const struct disk *disk)
     if (st)
         return st;
 
-    st = make_service(&server->service);
+    st = make_service(server);
     if (!st)
         st = make_lanes(server);
     if (st == ST_IO)
@@ -540,8 +543,6 @@ void server_free(struct server *server)
     holds_free(server->service.holds);
     verified_cache_free(server->service.verified);
     backfills_free(server->service.backfills);
-    memory_budget_free(server->service.budget);
-    memory_budget_free(server->service.bodies);
     buffer_pool_free(server->service.chunks);
     buffer_pool_free(server->service.huge_chunks);
     store_name_free(server->service.name);

@@ -20,6 +20,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/base/memory_budget.h"
 #include "common/base/text.h"
 #include "common/http/server/http_server.h"
 #include "common/protocol/features.h"
@@ -27,7 +28,6 @@
 #include "volume/objects/check.h"
 #include "volume/objects/checksum_file.h"
 #include "volume/objects/checksums.h"
-#include "volume/objects/memory_budget.h"
 #include "volume/requests/flow.h"
 #include "volume/requests/response.h"
 #include "volume/scrub/quarantine.h"

@@ -1,13 +1,12 @@
 /* Counts the memory that requests have reserved, across all event loops (http_memory.h). */
 #include "common/http/server/http_memory.h"
 
-#include <stdatomic.h>
-
+#include "common/base/memory_budget.h"
 #include "common/http/server/http_conn.h"
 
 enum { UNCOUNTED_BYTES = 256 * 1024, SHARED_BYTES = 256 * 1024 * 1024 };
 
-static atomic_size_t shared_left = SHARED_BYTES;
+static struct memory_budget shared = {.total = SHARED_BYTES};
 
 bool http_memory_reserve(struct http_request *req, size_t bytes)
 {
@@ -15,13 +14,10 @@ bool http_memory_reserve(struct http_request *req, size_t bytes)
         return true;
 
     size_t more = bytes - UNCOUNTED_BYTES - req->reserved;
-    size_t left = shared_left;
-    while (left >= more)
-        if (atomic_compare_exchange_weak(&shared_left, &left, left - more)) {
-            req->reserved += more;
-            return true;
-        }
-    return false;
+    if (!memory_budget_take(&shared, more))
+        return false;
+    req->reserved += more;
+    return true;
 }
 
 bool http_memory_admit_response(struct http_request *req, size_t bytes)
@@ -34,6 +30,6 @@ void http_memory_release(struct http_request *req)
     if (!req->reserved)
         return;
 
-    shared_left += req->reserved;
+    memory_budget_release(&shared, req->reserved);
     req->reserved = 0;
 }

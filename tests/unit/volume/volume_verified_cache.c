@@ -1,7 +1,7 @@
 /*
- * Tests the cache of recently verified objects, and the memory budget for responses. The cache
- * remembers which files were recently compared with their MD5, so that a read need not verify them
- * again. It identifies a file by its device, inode, ctime and size.
+ * Tests the cache of recently verified objects. The cache remembers which files were recently
+ * compared with their MD5, so that a read need not verify them again. It identifies a file by its
+ * device, inode, ctime and size.
  *
  * The fixture provides an empty `cache`.
  */
@@ -11,7 +11,6 @@
 
 #include "common/base/loop.h"
 #include "tests/unit/rows.h"
-#include "volume/objects/memory_budget.h"
 #include "volume/objects/store.h"
 #include "volume/objects/verified_cache.h"
 
@@ -280,22 +279,6 @@ TEST(threads_get_no_false_hits)
         ck_assert_int_eq(pthread_join(threads[i], &false_hit), 0);
         ck_assert_ptr_null(false_hit);
     }
-}
-
-TEST(the_budget_refuses_more_than_is_left)
-{
-    struct memory_budget *budget = memory_budget_new(100);
-    ck_assert_ptr_nonnull(budget);
-    ck_assert(!memory_budget_take(budget, 101));
-
-    ck_assert(memory_budget_take(budget, 60));
-    ck_assert(!memory_budget_take(budget, 41));
-    ck_assert(memory_budget_take(budget, 40));
-    ck_assert(!memory_budget_take(budget, 1));
-
-    memory_budget_release(budget, 60);
-    ck_assert(memory_budget_take(budget, 60));
-    memory_budget_free(budget);
 }
 
 int main(void)

@@ -1,7 +1,6 @@
 /*
- * A memory budget limits the memory that all responses of a volume server hold together. A response
- * holds its buffer until the client has received it, so without a limit, slow clients could use up
- * all memory. A second budget does the same for the request bodies that are read into memory.
+ * A memory budget limits the memory that many requests hold together. For example, a response holds
+ * its buffer until the client has received it, so slow clients could otherwise use up all memory.
  *
  * The budget only counts bytes, and callers allocate the memory themselves. It may be used on any
  * thread.
@@ -10,11 +9,12 @@
 
 #include <stddef.h>
 
-struct memory_budget;
-
-/* Creates a budget of `bytes`. */
-[[nodiscard]] struct memory_budget *memory_budget_new(size_t bytes);
-void memory_budget_free(struct memory_budget *budget);
+/* Set `total` before the first call, as in `static struct memory_budget budget = {.total = 100}`.
+ */
+struct memory_budget {
+    size_t total;
+    _Atomic size_t used;
+};
 
 /* Reserves `bytes`. Returns false, without waiting or reserving anything, if too little is left. */
 [[nodiscard]] bool memory_budget_take(struct memory_budget *budget, size_t bytes);
