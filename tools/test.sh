@@ -310,13 +310,18 @@ echo "Installing any missing packages, building and testing. Steps overlap, and 
 echo "The logs in $logs show their progress."
 step needed deps tools/deps.sh "$packages"
 CC=$(tools/internal/find-compiler.sh) && export CC # for the builds of earlier releases
+# In its "depend mode", ccache does not preprocess a file before it compiles it, which saves a fifth of the
+# time. It then overlooks changes in the system's headers, so each state of those gets its own namespace.
+CCACHE_NAMESPACE=$(find /usr/include /usr/local/include -type f -printf '%p %s %T@\n' 2>/dev/null | sort | cksum)
+export CCACHE_NAMESPACE CCACHE_DEPEND=1
 step needed build tools/internal/make-with-progress.sh "$jobs" programs 3>&1
 [[ "$only" != *" quick-"* ]] || first_tier
-step one format make -s format-check
-step one includes make includes
-step one scripts make scripts
-step one pages make pages
-step one lists make lists
+start step one format make -s format-check
+start step one includes make includes
+start step one scripts make scripts
+start step one pages make pages
+start step one lists make lists
+wait
 wanted cluster && step needed asan-build "${sanitized[@]}" programs
 wanted cluster ci-cluster clients ci-clients coded-s3 && step needed earlier-releases make -s earlier-releases
 start compute
