@@ -24,6 +24,7 @@ import surroundings
 JOBS = min(5 * len(os.sched_getaffinity(0)), 16)
 NICE = ["nice", "-n", "5"]  # Such a process gets a third of the CPU time of another one.
 # Without cached bytecode, each of the hundreds of processes would compile the harness again.
+# With this option, Python also ignores the bytecode that was installed with its libraries.
 BYTECODE = ["-X", f"pycache_prefix={pathlib.Path(__file__).resolve().parents[2]}/build/pycache"]
 
 _running, _lock, _ending = set(), threading.Lock(), False
@@ -166,6 +167,7 @@ def run_apart(script, name, limit, on_disk=False, yields=False):
     folder = tempfile.mkdtemp(prefix="larder-tests.", dir=None if on_disk else _scratch())
     try:
         env = dict(surroundings.environment(), TMPDIR=folder, PATH=os.environ["PATH"] + ":/usr/sbin:/sbin")
+        env.pop("PYTHONDONTWRITEBYTECODE", None)  # Many images set it; see BYTECODE.
         return _run(script, name, limit, env, NICE if yields else [])
     finally:
         _sweep(folder)

@@ -68,6 +68,8 @@ def parse(folder, arguments):
     options = parser.parse_intermixed_args(arguments)
     if options.repeat < 1:
         parser.error("--repeat needs a number of at least 1")
+    if options.names == ["ci"]:  # A file in ci.txt may have classes or methods that the first tier has run.
+        os.environ["TEST_LEFT_OUT"] = " ".join(lines_of(pathlib.Path(folder, "quick.txt")))
     options.names = [test for name in options.names for test in _expand(folder, name)]
     files = files_in(folder)
     tests = [name for name in options.names if name not in ("alone", "together")]
@@ -125,6 +127,8 @@ def each(suite):
 def load(name):
     """Returns the tests that a name stands for. A test that failed to load has no such mark, but is kept."""
     suite = unittest.defaultTestLoader.loadTestsFromName(name)
+    if left_out := os.environ.pop("TEST_LEFT_OUT", "").split():
+        suite = unittest.TestSuite(test for test in each(suite) if not is_among(test.id(), left_out))
     if not timing.ENFORCES_SPEED or unittest.defaultTestLoader.errors:
         return suite
     return unittest.TestSuite(test for test in each(suite)

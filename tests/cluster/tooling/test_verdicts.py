@@ -33,8 +33,9 @@ class Careless(unittest.TestCase):
     def test_output(self): subprocess.run("echo a.c:1: runtime' 'error: x", shell=True, capture_output=True)
     def test_ordinary_failure(self): subprocess.call("exit 1", shell=True)
 """
-SETTINGS = """import os, unittest
+SETTINGS = """import os, sys, unittest
 class Settings(unittest.TestCase):
+    def test_bytecode_is_cached(self): assert not sys.dont_write_bytecode
     def test_umask(self): assert os.umask(0) == 0o022
     def test_variables(self): assert [name for name in os.environ if "LARDER" in name] == ["LARDER_BIN"]
 """
@@ -87,9 +88,10 @@ class Verdicts(unittest.TestCase):
 
         finished = run_isolated("sh", "-c", 'umask 027 && "$0" -B "$1"', sys.executable,
                                 self.suite / "main.py",
-                                variables={"LARDER_ACCESS_KEY": "gallery", "LARDER_BIN": "bin"})
+                                variables={"LARDER_ACCESS_KEY": "gallery", "LARDER_BIN": "bin",
+                                           "PYTHONDONTWRITEBYTECODE": "1"})
 
-        self.assertEqual(last_line(finished.stdout), "sample: 2 passed, 0 failed")
+        self.assertEqual(last_line(finished.stdout), "sample: 3 passed, 0 failed")
 
     def test_make_runs_the_first_tier_under_each_usual_name(self):
         for target in "check", "test", "tests":
@@ -204,6 +206,14 @@ class SharedLists(unittest.TestCase):
         (self.suite / "sanitized.txt").write_text("test_c\n")
         (self.top / "ci.txt").write_text("cluster/test_a.Runs\ncluster/test_b\ncluster/test_c\n")
         self.assertEqual(inventory.second_tier(self.suite), ["test_b"])
+
+    def test_ci_leaves_out_the_part_of_a_file_that_the_first_tier_runs(self):
+        (self.suite / "quick.txt").write_text("test_a.Lacks\ntest_a.Runs.test_elsewhere\n")
+        (self.top / "ci.txt").write_text("cluster/test_a\n")
+
+        report = run_isolated(sys.executable, "-B", self.suite / "main.py", "ci").stdout
+
+        self.assertEqual(last_line(report), "cluster: 1 passed, 0 failed")
 
     def test_the_slow_files_start_first(self):
         (self.top / "slow.txt").write_text("faults/test_b\ncluster/test_d\ncluster/test_c\n")
