@@ -121,7 +121,6 @@ DIFFERENCES = [
 
 
 def is_large_ciphertext(sample):
-    """Such an object would make a fixture too large, because it cannot be compressed."""
     return bool(sample.client_key) and len(sample.content) >= kinds.MIB
 
 
@@ -244,9 +243,9 @@ class Full(Journey):
 
     def upgrade_and_rebuild(self, release):
         # The earlier releases keep no times; see test_import_times.py.
-        samples = [sample for sample in kinds.samples_of(self.KINDS)
-                   if not sample.kind.is_imported and not is_large_ciphertext(sample)]
-        fixture = Fixture(self, release, "kinds")
+        samples = [sample for sample in kinds.samples_of(self.KINDS) if not sample.kind.is_imported]
+        encrypted = [sample.key for sample in samples if is_large_ciphertext(sample)]
+        fixture = Fixture(self, release, "kinds", encrypted)
         store = paths.Store(self, samples, fixture.programs, is_filled=fixture.is_new)
         if fixture.is_new:
             self.facts = store.observe()

@@ -42,6 +42,10 @@ def aes_gcm(key, position, data, header):
     return gcm(key, bytes(33) + nonce[:8], int.from_bytes(nonce[8:], "little"), data, header)
 
 
+def key_of_segment(key, name, header):
+    return derive(key, header.object_id + header.salt, b"larder frames 1", name)
+
+
 def split_into_segments(stored):
     """Returns a list of frames for each segment."""
     segments = []
@@ -65,7 +69,7 @@ def split_into_segments(stored):
 def decrypt_segment(key, name, object_id, frames):
     """Returns a segment's part number and its plaintext."""
     first = header_at(frames[0], 0)
-    segment_key = derive(key, object_id + first.salt, b"larder frames 1", name)
+    segment_key = key_of_segment(key, name, first)
 
     plaintexts = []
     for position, frame in enumerate(frames):

@@ -30,6 +30,7 @@ import harness
 from clocks import YEAR, Clock
 from command_runner import run_command
 from harness import BIN, ROOT, Cluster, build_release
+from packed_frames import pack_frames, unpack_frames
 from supervised import LARDER
 
 # A fixture's name selects a slot, which is a directory and a row of ports. The ports are above those of
@@ -65,8 +66,10 @@ class Fixture:
               with these in either case, because load() discards what they have stored.
     """
 
-    def __init__(self, test, commit, name):
+    def __init__(self, test, commit, name, encrypted=()):
+        """`encrypted` has the keys of large SSE-C objects, such as "/bucket/name"; see packed_frames.py."""
         self._test = test
+        self._encrypted = encrypted
         self._archive = pathlib.Path(ROOT, "tests/fixtures", commit, name + ".tar.xz")
         self.is_new = not self._archive.exists()
         assert not self.is_new or os.environ.get("WRITE_FIXTURES"), (
@@ -163,12 +166,12 @@ class Fixture:
                               "--pax-option=delete=atime,delete=ctime", ".").stdout_bytes
         assert os.fsencode(ROOT) not in content, "The fixture has a path of this clone."
         self._archive.parent.mkdir(exist_ok=True)
-        self._archive.write_bytes(lzma.compress(content))
+        self._archive.write_bytes(lzma.compress(pack_frames(content, self._encrypted)))
 
     def _unpack(self):
         self._clear()
-        run_command(*TAR, "--extract", "--preserve-permissions", "-C", self._top,
-                    data=lzma.decompress(self._archive.read_bytes()))
+        content = unpack_frames(lzma.decompress(self._archive.read_bytes()), self._encrypted)
+        run_command(*TAR, "--extract", "--preserve-permissions", "-C", self._top, data=content)
 
         # `larder follow` and `larder offsite` trust their histories less after a reboot.
         boot = pathlib.Path("/proc/sys/kernel/random/boot_id").read_text().strip()
