@@ -16,12 +16,13 @@ echo secret | larder put www2/a
 echo public | larder put --raw www/docs/index.html
 echo public | larder put --raw 'www/a b+é%41?#.txt'
 """
-# `get PATH OPTION...` prints the status, and the body unless that is an error page of nginx.
-# $etag is the ETag of the welcome page.
+# `get PATH OPTION...` follows redirects, and prints the status, and the body unless that is an error page of
+# nginx. $etag is the ETag of the welcome page.
 DEFINE_GET = """
 get() {
     : >body
-    status=$(curl -s --path-as-is -o body -w '%{http_code}' -H 'Host: files.example' "http://store1$@")
+    status=$(curl -sL --path-as-is -o body -w '%{http_code}' --connect-to files.example:80:store1:80 \\
+        "http://files.example$@")
     echo got $status $(grep -q '<center>nginx' body || cat body)
 }
 etag=$(curl -fsI -o /dev/null -w '%header{etag}' -H 'Host: files.example' http://store1/)
@@ -40,6 +41,11 @@ CASES = {
     "/docs/ -w '%{content_type}' -r 0-0": "text/html p",
     # The pages have no sandbox, so this header is empty.
     "/docs/ -w '%header{content-security-policy}'": "public",
+
+    # A folder's address gets its slash, and keeps its query. The redirect never leads to another site.
+    "'/docs?a=b' -w '%{url_effective}'": "http://files.example/docs/?a=b public",
+    "//elsewhere -w '%{url_effective}'": "http://files.example//elsewhere/",
+    "/missing.png -w '%{http_code},%{num_redirects}'": "404,0",
 
     # No request lists the bucket, or passes a query, credentials or a body to the store.
     "'/?list-type=2'": WELCOME,
@@ -68,13 +74,26 @@ CASES = {
     "/index.html -X DELETE": "405",
     "'/?delete' -d x": "405",
 }
+# The same, after the site has got an error page of its own.
+ADD_ERROR_PAGE = "echo Sorry | larder put www/404.html"
+CASES_WITH_ERROR_PAGE = {
+    "/docs/missing.png": "404 Sorry",
+    "/missing": "404 Sorry",
+    "/private/a": "404 Sorry",
+    # The request's range and condition do not apply to the error page.
+    "/missing.png -r 0-1 -H 'If-None-Match: *'": "404 Sorry",
+    "/docs": "200 public",
+}
+
+
+def requests(cases):
+    return on("client", DEFINE_GET + "".join(f"get {case}\n" for case in cases))
 
 
 class PublicFilesTest(SimulatedMachinesTest):
     def assert_all_cases(self, *, start_store, store_scheme):
         """`start_store` is a script that starts a store on store1."""
         recipe = section(PAGE, "Serve public files under a domain")
-        requests = "".join(f"get {case}\n" for case in CASES)
 
         output = self.run_isolated(
             start_store,
@@ -85,11 +104,14 @@ class PublicFilesTest(SimulatedMachinesTest):
                 systemctl restart nginx"""),
             on("store1", FILL),
             "boot 5 client\n",  # This starts a machine with the name client.
-            on("client", DEFINE_GET + requests)).stdout
+            requests(CASES),
+            on("store1", ADD_ERROR_PAGE),
+            requests(CASES_WITH_ERROR_PAGE)).stdout
 
         results = [line.removeprefix("got ") for line in output.splitlines() if line.startswith("got ")]
         self.maxDiff = None
         self.assertEqual(dict(zip(CASES, results)), CASES)
+        self.assertEqual(dict(zip(CASES_WITH_ERROR_PAGE, results[len(CASES):])), CASES_WITH_ERROR_PAGE)
 
     def test_nginx_serves_only_the_bucket_from_the_store_of_the_page(self):
         machine = self.boot(["store1"], mounts=["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
