@@ -248,7 +248,6 @@ parallel()
 }
 
 # unit KIND STEP MAKE...: runs C tests.
-# shellcheck disable=SC2317 # called by start
 unit()
 {
     step "$@" "UNIT_JOBS=${UNIT_JOBS:-$(parallel 2)}" "REPEAT=$repeat" "FAILED=$(again "$2" && echo 1)"
@@ -338,9 +337,9 @@ fi
 
 # Steps that would leave a core idle while they wait for their slowest program run together.
 start unit counted unit "${sanitized[@]}" unit
-start unit one tsan-unit "${threads[@]}" unit-threads
-wait
+unit one tsan-unit "${threads[@]}" unit-threads
 suite counted ci-sanitized san-address,undefined cluster sanitized
+wait
 start suite counted cluster-installed release cluster "${unsanitized[@]}"
 # These files have the most concurrency. `make tsan` runs all of them.
 start suite one tsan-cluster san-thread cluster test_06_overwrite test_07_crash test_shard_lists \
