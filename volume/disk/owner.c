@@ -56,6 +56,7 @@ static atomic_uint_least64_t tick_ms; /* loop_now_ms() of the last owners_tick()
 void disk_owner_init(struct disk_owner *owner)
 {
     owner->changes = (pthread_rwlock_t)PTHREAD_RWLOCK_WRITER_NONRECURSIVE_INITIALIZER_NP;
+    (void)pthread_mutex_init(&owner->saving, NULL);
     (void)pthread_mutex_init(&owner->lock, NULL);
 }
 
@@ -71,7 +72,9 @@ static void free_owners(struct shard_owner *entry)
 void disk_owner_destroy(struct disk_owner *owner)
 {
     free_owners(owner->first);
+    deleted_names_free(&owner->deleted);
     (void)pthread_rwlock_destroy(&owner->changes);
+    (void)pthread_mutex_destroy(&owner->saving);
     (void)pthread_mutex_destroy(&owner->lock);
 }
 
@@ -245,6 +248,8 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
 
     (void)pthread_rwlock_wrlock(&owners->changes);
     enum status st = read_files(root, subvolume, &first);
+    for (struct shard_owner *entry = first; entry; entry = entry->next)
+        entry->is_from_last_run = true;
 
     (void)pthread_mutex_lock(&owners->lock);
     free_owners(owners->first);
@@ -255,36 +260,63 @@ void disk_owner_read(struct disk_owner *owners, const char *subvolume, int root,
 }
 
 /*
+ * Saves the owner's current number, unless the disk already has `number` or a higher one. Callers
+ * that wait for each other therefore share one write.
+ *
+ * The caller holds `changes`, which keeps claims out. Otherwise, this could overwrite the owner
+ * file that a claim has just written.
+ */
+static enum status save_number(struct disk_owner *owners, struct shard_owner *entry,
+                               struct disk_queue *queue, int root, uint64_t number)
+{
+    SCOPED_LOCK(&owners->saving);
+    (void)pthread_mutex_lock(&owners->lock);
+    const struct owner owner = entry->owner;
+    bool is_saved = entry->saved >= number;
+    if (!is_saved)
+        entry->saved_ms = loop_now_ms();
+    (void)pthread_mutex_unlock(&owners->lock);
+    if (is_saved)
+        return ST_OK;
+
+    uint64_t began = disk_queue_wait_begin(queue);
+    enum status st = write_file(root, entry->shard, &owner);
+    disk_queue_wait_end(queue, began);
+    if (st)
+        return st;
+
+    SCOPED_LOCK(&owners->lock);
+    entry->saved = owner.epoch.number;
+    entry->is_from_last_run = false;
+    return ST_OK;
+}
+
+/*
  * Unless `now` is set, a higher epoch number is saved only if it was seen soon after the owner had
  * changed the disk. Otherwise, nothing on the disk depends on the higher number.
- *
- * The function holds `changes` to keep claims out. Otherwise it could overwrite the owner file that
- * a claim has just written.
  */
 void disk_owner_save(struct disk_owner *owners, struct disk_queue *queue, int root, bool now)
 {
-    (void)pthread_rwlock_rdlock(&owners->changes);
+    SCOPED_READ_LOCK(&owners->changes);
     uint64_t ms = loop_now_ms();
+    bool all_are_saved = true;
     for (struct shard_owner *entry = owners->first; entry; entry = entry->next) {
         (void)pthread_mutex_lock(&owners->lock);
-        struct owner owner = entry->owner;
-        bool due = now ? owner.epoch.number > entry->saved
-                       : entry->needed > entry->saved && ms - entry->saved_ms >= SAVE_MS;
-        if (due)
-            entry->saved_ms = ms;
+        uint64_t number = now ? entry->owner.epoch.number : entry->needed;
+        bool is_behind = number > entry->saved;
+        bool is_due = now || ms >= entry->saved_ms + SAVE_MS;
         (void)pthread_mutex_unlock(&owners->lock);
-        if (!due)
-            continue;
 
-        uint64_t began = disk_queue_wait_begin(queue);
-        enum status st = write_file(root, entry->shard, &owner);
-        disk_queue_wait_end(queue, began);
-
-        SCOPED_LOCK(&owners->lock);
-        if (!st)
-            entry->saved = owner.epoch.number;
+        if (is_behind && (!is_due || save_number(owners, entry, queue, root, number)))
+            all_are_saved = false;
     }
-    (void)pthread_rwlock_unlock(&owners->changes);
+
+    /* The saved numbers now cover every deletion that is older than SETTLE_MS. */
+    SCOPED_LOCK(&owners->lock);
+    if (all_are_saved && ms >= owners->aged_ms + SETTLE_MS) {
+        deleted_names_age(&owners->deleted);
+        owners->aged_ms = loop_now_ms();
+    }
 }
 
 static void save_one(void *, struct subvolume *sub)
@@ -648,6 +680,28 @@ enum status owners_begin_change(const struct owners_change *change)
 void owners_end_change(struct subvolume *sub)
 {
     (void)pthread_rwlock_unlock(&subvolume_owner(sub)->changes);
+}
+
+void owners_note_deletion(struct subvolume *sub, const char *file)
+{
+    struct disk_owner *owners = subvolume_owner(sub);
+    SCOPED_LOCK(&owners->lock);
+    deleted_names_add(&owners->deleted, file);
+}
+
+enum status owners_prepare_creation(struct subvolume *sub, int root, const struct epoch *epoch,
+                                    const char *file)
+{
+    struct disk_owner *owners = subvolume_owner(sub);
+    (void)pthread_mutex_lock(&owners->lock);
+    struct shard_owner *entry = find_epoch(owners, epoch);
+    bool may_reuse_name =
+        entry && (entry->is_from_last_run || deleted_names_may_have(&owners->deleted, file));
+    (void)pthread_mutex_unlock(&owners->lock);
+
+    if (!may_reuse_name)
+        return ST_OK;
+    return save_number(owners, entry, subvolume_queue(sub), root, epoch->number);
 }
 
 void owners_stop_changes(struct subvolume *sub)

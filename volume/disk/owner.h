@@ -19,6 +19,7 @@
 
 #include "common/base/status.h"
 #include "common/format/owner.h"
+#include "volume/disk/deleted_names.h"
 
 struct disk_queue;
 struct subvolume;
@@ -63,6 +64,17 @@ struct owners_change {
  */
 [[nodiscard]] enum status owners_begin_change(const struct owners_change *change);
 void owners_end_change(struct subvolume *sub);
+
+/*
+ * Call these two within a change, before it deletes or creates `file`. The second may block.
+ *
+ * A copy of the index may still list a deleted file as garbage. If that copy passed for the index
+ * after a power failure, its master would delete a new file of the same name. So before a name is
+ * used again, the disk saves the epoch's number, which exposes every such copy as outdated.
+ */
+void owners_note_deletion(struct subvolume *sub, const char *file);
+[[nodiscard]] enum status owners_prepare_creation(struct subvolume *sub, int root,
+                                                  const struct epoch *epoch, const char *file);
 
 /* Blocks all changes to the disk until owners_end_change(), so that the caller can examine a file
  * and move it without a race. */
@@ -122,6 +134,8 @@ struct shard_owner {
     uint64_t needed; /* the highest number that a change on the disk may depend on */
     /* loop_now_ms() of the last save, change and request */
     uint64_t saved_ms, changed_ms, seen_ms;
+    /* The owner was read from the disk, and not saved since. Its last deletions are unknown. */
+    bool is_from_last_run;
 };
 /* Calls `fn`, which must not block, for each owner of the disk. */
 void owners_each(struct subvolumes *disks, unsigned subvolume,
@@ -137,10 +151,13 @@ void owners_save(struct subvolumes *disks);
 
 /* The ownership state of one subvolume. */
 struct disk_owner {
-    pthread_rwlock_t changes;  /* held for reading by changes, and for writing by claims */
-    pthread_mutex_t lock;      /* guards the members below; never held during disk I/O */
-    enum status read_error;    /* why the owner files could not be read, or ST_OK */
-    struct shard_owner *first; /* adding or removing an entry requires both locks */
+    pthread_rwlock_t changes;     /* held for reading by changes, and for writing by claims */
+    pthread_mutex_t saving;       /* held while a number is saved; taken after `changes` */
+    pthread_mutex_t lock;         /* guards the members below; never held during disk I/O */
+    enum status read_error;       /* why the owner files could not be read, or ST_OK */
+    struct shard_owner *first;    /* adding or removing an entry also requires `changes` */
+    struct deleted_names deleted; /* the deletions that the saved numbers may not cover yet */
+    uint64_t aged_ms;             /* loop_now_ms() of the last deleted_names_age() */
 };
 void disk_owner_init(struct disk_owner *owner);
 void disk_owner_destroy(struct disk_owner *owner);

@@ -554,6 +554,7 @@ static enum status remove_file(const struct store_op *op, struct deletion *d)
 
     st = store_begin_change(op, d->root);
     if (!st) {
+        owners_note_deletion(d->sub, op->file);
         st = remove_in(d->sub, &d->parents, op);
         owners_end_change(d->sub);
     }

@@ -790,7 +790,9 @@ static enum status publish(struct writing *w, struct writing_end *end)
     if (!st)
         st = store_begin_change(w->op, w->root);
     if (!st) {
-        st = rename_into(w, &w->parents, end);
+        st = owners_prepare_creation(w->sub, w->root, &w->op->epoch, w->op->file);
+        if (!st)
+            st = rename_into(w, &w->parents, end);
         owners_end_change(w->sub);
     }
     if (!st)

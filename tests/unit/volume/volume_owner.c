@@ -12,6 +12,8 @@
 
 #include <fcntl.h>
 
+#include "common/base/files/durable.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/volume/volume_dir.h"
 
 #define STORE      "00000000000000000000000000000001"
@@ -128,6 +130,71 @@ TEST(a_claim_keeps_the_time_of_the_last_change)
 
     ck_assert_int_eq(claim(EPOCH, 5, no_owner), ST_OK);
     ck_assert_uint_eq(owners->first->changed_ms, changed_ms);
+}
+
+/* --- A name that is used again --- */
+
+static uint64_t number_on_disk(void)
+{
+    SCOPED_BUF text = {};
+    struct owner owner;
+    int root = open(dir, O_RDONLY | O_DIRECTORY);
+    ck_assert_int_eq(durable_read(root, ".larder/owner", &text), ST_OK);
+    (void)close(root);
+    ck_assert(owner_parse(&owner, buf_text(&text)));
+    return owner.epoch.number;
+}
+
+static struct store_op op_at_number(const char *file, uint64_t number)
+{
+    return (struct store_op){
+        .disks = all, .file = file, .request = "test", .epoch = epoch_of(EPOCH, number)};
+}
+
+/* Saves the number, as if the last period of deletions had begun long ago. */
+static void end_period(void)
+{
+    subvolume_owner(subvolumes_find(all, OWN_DIRECTORY))->aged_ms = 0;
+    owners_save(all);
+}
+
+static void end_two_periods(void)
+{
+    end_period();
+    end_period();
+}
+
+enum { CLAIMED = 5, STORED, DELETED, STORED_AGAIN };
+
+static const struct {
+    const char *name, *next_file;
+    void (*meanwhile)(void);
+    uint64_t saved;
+} creations[] = {
+    {"the deleted name", "aa/bb/x", NULL, STORED_AGAIN},
+    {"another name", "aa/bb/y", NULL, CLAIMED},
+    {"the deleted name, in the next period", "aa/bb/x", end_period, STORED_AGAIN},
+    {"the deleted name, much later", "aa/bb/x", end_two_periods, DELETED},
+    {"any name after a restart", "aa/bb/y", restart, STORED_AGAIN},
+};
+
+TEST(the_number_is_saved_before_a_deleted_name_returns)
+{
+    FOR_EACH (row, creations) {
+        teardown();
+        setup();
+        ck_row(claim(EPOCH, CLAIMED, no_owner) == ST_OK);
+        struct store_op op = op_at_number("aa/bb/x", STORED);
+        ck_row(put_at(&op, "old", NULL) == ST_OK);
+        op = op_at_number("aa/bb/x", DELETED);
+        ck_row(store_delete(&op) == ST_OK);
+        if (row->meanwhile)
+            row->meanwhile();
+
+        op = op_at_number(row->next_file, STORED_AGAIN);
+        ck_row(put_at(&op, "new", NULL) == ST_OK);
+        ck_row(number_on_disk() == row->saved);
+    }
 }
 
 int main(void)
