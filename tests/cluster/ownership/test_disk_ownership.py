@@ -173,13 +173,16 @@ class OwnersTest(ClusterTest):
         """Copies the index as `cp` would. Returns the disks' owner files as they are at that moment."""
         cluster.master.pause()
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
-        owner_files = pathlib.Path(cluster.volumes[0].dir).rglob(".larder/owner")
-        owners = {path: path.read_bytes() for path in owner_files}
+        owners = self.read_owner_files(cluster)
         cluster.master.resume()
         return owners
 
-    def lose_power_and_start_on_copy(self, cluster, owners):
-        """The power fails before the disks have recorded how far the index has advanced since the copy."""
+    def read_owner_files(self, cluster):
+        owner_files = pathlib.Path(cluster.volumes[0].dir).rglob(".larder/owner")
+        return {path: path.read_bytes() for path in owner_files}
+
+    def lose_power_and_restore_copy(self, cluster, owners):
+        """The power fails while the disks have these owner files. The copy then replaces the index."""
         [volume] = cluster.volumes
         cluster.master.kill()
         volume.kill()
@@ -191,6 +194,9 @@ class OwnersTest(ClusterTest):
 
         shutil.rmtree(cluster.path("index"))
         os.rename(cluster.path("copy"), cluster.path("index"))
+
+    def lose_power_and_start_on_copy(self, cluster, owners):
+        self.lose_power_and_restore_copy(cluster, owners)
         self.start_master_again(cluster)
 
     def recover_set_aside(self, cluster):
@@ -236,6 +242,37 @@ class OwnersTest(ClusterTest):
 
         self.recover_set_aside(cluster)
         self.assert_intact(cluster, {"/report": b"acknowledged"})
+
+    def test_a_copy_does_not_delete_a_new_file_with_the_name_of_its_garbage(self):
+        cluster = self.new_cluster(volumes=1, replicas=1, master_options=QUICK_CLEANUP)
+        [volume] = cluster.volumes
+        self.expect(cluster.put("/report", b"first"), 201)
+        first_files = cluster.files(volume)
+        cluster.settle()
+
+        # The deletion waits for the frozen volume server, so the copy lists the file as garbage.
+        with racing(), ThreadPoolExecutor() as pool:
+            volume.pause()
+            deletion = pool.submit(fetch, "DELETE", cluster.key_url("/report"))
+            wait_for("the deletion is committed", cluster.work_left)
+            self.copy_running_index(cluster)
+            volume.resume()
+            self.expect(deletion.result(), 204)
+        cluster.wait_idle()
+
+        self.expect(cluster.put("/report", b"second"), 201)
+        owners = self.read_owner_files(cluster)
+        self.assertEqual(cluster.files(volume), first_files)
+
+        self.lose_power_and_restore_copy(cluster, owners)
+        cluster.client.close()
+        cluster.start_master(ready=False)
+        wait_for("the index counts as restored", lambda: cluster.admin("/admin/status")["restored"])
+        repair = cluster.run_larder("verify", "--repair", exit_status=1)
+        self.assertIn("/report: kept, but it may be an object that was deleted", repair.stderr)
+        cluster.wait_master_ready()
+        cluster.wait_idle()
+        self.assert_intact(cluster, {"/report": b"second"})
 
     def test_a_copy_of_the_current_index_refuses_writes(self):
         """A master starts on a copy of the current index while the first master is running."""

@@ -323,12 +323,22 @@ static bool was_garbage(const struct record *known, uint64_t generation)
     return false;
 }
 
+/* Returns whether a key may have been removed completely, and stored again, since the earlier
+ * index. A survivor's index has no time, and lacks only the last few changes. */
+static bool may_have_started_again(const struct resolver *resolver)
+{
+    return resolver->options.index_ms || !resolver->options.is_takeover;
+}
+
 /* Returns whether the times of all files of a generation show that it was written after the earlier
  * index was saved. A WebDAV volume reports whole seconds. On a larder-volume, a file without
  * attributes shows only when it was copied. */
 static bool is_dated_later(const struct resolver *resolver, uint64_t generation)
 {
     const struct scan_list *files = &resolver->group->files;
+    if (!resolver->options.index_ms)
+        return false;
+
     for (size_t i = 0; i < files->count; i++) {
         const struct scan_file *file = &files->items[i];
         bool on_larder = inventory_volume(resolver->options.inventory, file->volume)->is_larder;
@@ -359,7 +369,7 @@ static bool may_be_later(const struct resolver *resolver, uint64_t generation)
     const struct scan_group *group = resolver->group;
     const struct inventory *inventory = resolver->options.inventory;
     bool has_version = info_is_visible(known);
-    if (!resolver->options.index_ms ||
+    if (!may_have_started_again(resolver) ||
         (has_version && find_generation(&group->files, known->generation)))
         return false;
 
@@ -826,7 +836,7 @@ static bool may_be_newest(const struct resolver *resolver, const struct scan_fil
                file->modified > chosen->modified && file->modified > chosen->generation;
 
     /* Otherwise may_be_later() has ruled the file out, perhaps only because of its time. */
-    return known && resolver->options.index_ms &&
+    return known && may_have_started_again(resolver) &&
            (!was_garbage(known, file->generation) ||
             (file->generation == 0 && !may_miss_tombstone(resolver) &&
              inventory_volume(resolver->options.inventory, file->volume)->is_larder));

@@ -86,8 +86,8 @@ struct resolve_options {
     const struct inventory *inventory; /* The inventory, which must outlive the resolver. */
     unsigned subvolumes;
     unsigned replicas; /* The number of replicas that each object should have. */
-    /* The Unix time at which the earlier index was saved. If it is 0, the rules above for a key
-     * that starts again do not apply. */
+    /* The Unix time at which the earlier index was saved. It is 0 for an outdated index, whose time
+     * is unknown. No file then counts as newer than that index. */
     uint64_t index_ms;
     bool is_takeover; /* Whether the earlier index is that of a cluster's survivor. */
 };
