@@ -66,6 +66,7 @@ static void add_requests(struct buf *text, const struct service_counters *counte
 
     add_metric(text, "value_bytes_written_total", "counter",
                "Bytes of objects that were stored and acknowledged.", counters->bytes_written);
+    /* A batch also counts as one `admin` request, in addition to the requests in it. */
     add_metric(text, "batches_total", "counter", "Batches of small requests that were accepted.",
                counters->batches);
     add_metric(text, "batched_requests_total", "counter", "Requests that arrived inside a batch.",
