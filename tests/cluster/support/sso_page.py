@@ -1,4 +1,4 @@
-"""Runs the sections of larder-sso(7) on a store with a mock issuer, in a network of its own."""
+"""Runs the sections of larder-sso(7) and larder-issuers(7) with a mock issuer, in a network of its own."""
 import os
 import pathlib
 import re
@@ -11,14 +11,15 @@ from issuer import CLIENT_SECRET, Issuer
 from namespaces import SWITCH_HOST, NetworkTest
 
 PAGE = "tools/manual/larder-sso.7.md"
-TEXT = pathlib.Path(ROOT, PAGE).read_text()
+ISSUERS = "tools/manual/internals/larder-issuers.7.md"
+TEXT = "".join(pathlib.Path(ROOT, page).read_text() for page in (PAGE, ISSUERS))
 HOST = SWITCH_HOST  # The test's own address stands for store1.
 RESTART = "systemctl restart larder-server\n"
 
 
 def blocks(heading):
     """Returns the kind and the text of each fenced block between a heading and the next one."""
-    section = re.search(r"^##+ %s\n(.*?)(?=^##|\Z)" % re.escape(heading), TEXT, re.M | re.S)[1]
+    section = re.search(r"^##+ %s\n(.*?)(?=^##|^# larder-|\Z)" % re.escape(heading), TEXT, re.M | re.S)[1]
     return [(kind, re.sub("(?m)^" + indent, "", block))
             for indent, kind, block in re.findall(r"^( *)```(\w+)\n(.*?)^ *```", section, re.M | re.S)]
 
