@@ -22,6 +22,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/client_address.h"
+#include "master/volumes/volumes.h"
 
 /* Returns whether the sender may perform `action` on the keys that start with `prefix`. Policies
  * are asked only about a prefix that begins with "/BUCKET/". An account with policies may do
@@ -141,6 +142,13 @@ static const char *s3_public_url(char url[ADDRESS_URL_SIZE], const struct config
     return config->s3_url ? config->s3_url : url;
 }
 
+static enum store_encryption encryption_of(const struct master *master)
+{
+    if (volumes_all_encrypted(master->volumes))
+        return ENCRYPTION_CONFIRMED;
+    return master->config->allow_unencrypted ? ENCRYPTION_IGNORED : ENCRYPTION_REFUSED;
+}
+
 /* Responds with the description of `account`, including its permissions for `prefix`. `account` is
  * NULL if the request may do everything, such as one that is signed with the cluster secret. */
 static void describe(const struct master *master, struct http_request *req,
@@ -172,6 +180,7 @@ static void describe(const struct master *master, struct http_request *req,
         .admin = account_may(account, RIGHT_ADMIN, "/", 1),
         .keys = master->credentials && account_may(account, RIGHT_KEYS, "/", 1),
         .overwrite = master->config->overwrite,
+        .encryption = encryption_of(master),
         .s3 = s3_public_url(url, master->config, req),
         .has_s3_direct = master->config->s3_url && account_may(account, RIGHT_READ, "/", 1),
         .s3_direct = url,

@@ -11,6 +11,7 @@
  * A version whose headers are withheld says so itself, so that it cannot stop the backup of all
  * others. The other shards only serve ordinary lookups, so they may run the previous release.
  */
+#include <inttypes.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,6 +22,7 @@
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/import_stamp.h"
 #include "common/format/objects/lost_label.h"
+#include "common/format/objects/modified_time.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/tags.h"
 #include "common/http/server/http_request.h"
@@ -248,6 +250,12 @@ static bool find_version(void *arg, size_t i)
     listing->end = i + 1;
     listing->entries[i].state = listed->marker ? HEADERS_COMPLETE : HEADERS_UNAVAILABLE;
     listing->entries[i].headers = "";
+    if (listed->marker && listed->kept_ms) {
+        char line[sizeof STORED_MODIFIED + 24];
+        (void)snprintf(line, sizeof line, STORED_MODIFIED ": %" PRIu64 "\n", listed->kept_ms);
+        listing->entries[i].headers = copy_headers(listing, line);
+    }
+
     struct key key;
     if (listed->kind != CATALOG_OBJECT || listed->marker ||
         key_from_bytes(&key, listed->key, listed->len))

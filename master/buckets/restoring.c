@@ -42,3 +42,16 @@ enum restoring_right restoring_right(const struct restoring_request *request)
     bool reads = text_after_prefix(actions[request->action].name, "s3:Get");
     return reads ? RESTORING_ALWAYS : if_closed;
 }
+
+/* An admin may watch the import. Applications often have the root access key, however, so only the
+ * import itself may read or replace a current object. */
+bool importing_refuses(const struct importing_request *request)
+{
+    enum action action = request->action;
+    if (request->is_backup || actions[action].scope == SCOPE_BUCKET)
+        return false;
+
+    bool uses_current_object = action == ACTION_GetObject || action == ACTION_GetObjectAttributes ||
+                               action == ACTION_PutObject || action == ACTION_DeleteObject;
+    return !request->is_admin || (uses_current_object && !request->is_marked);
+}

@@ -1,4 +1,5 @@
-/* Decides what the access key of a restore may do; see common/access/accounts/restore_key.h. */
+/* Decides what the access key of a restore may do (common/access/accounts/restore_key.h), and who
+ * may use a bucket that an import has closed (common/protocol/import_history.h). */
 #pragma once
 
 #include "master/buckets/action.h"
@@ -19,3 +20,14 @@ struct restoring_request {
 };
 
 [[nodiscard]] enum restoring_right restoring_right(const struct restoring_request *request);
+
+struct importing_request {
+    enum action action;
+    bool is_backup; /* The sender is the access key of an offsite copy, or of its restore. */
+    bool is_admin;
+    bool is_marked; /* The request has IMPORT_HEADER. */
+};
+
+/* Returns whether a bucket that an import has closed refuses the request. The usual rules apply to
+ * any other request. */
+[[nodiscard]] bool importing_refuses(const struct importing_request *request);

@@ -102,7 +102,13 @@ struct edit_operation {
     bool shares_lock;
     bool is_expiry; /* A lifecycle rule deletes the object, which notifications report. */
     bool is_import; /* The edit causes no notification, and applies no default retention. */
-    const char *marker_stamp; /* An import's stamp for a new delete marker, or NULL. */
+    const char *marker_stamp; /* It begins with an import's stamp for a new delete marker. */
+    uint64_t marker_kept_ms;  /* The kept time (modified_time.h) of that marker, or 0. */
+    /* The edit fails with ST_CONDITION unless `predecessor` is the key's newest version. That is
+     * VERSION_NONE for a key without versions. */
+    bool has_predecessor;
+    struct version_id predecessor;
+    bool ignores_suspension; /* The new version gets an ID even if versioning is suspended. */
     /*
      * Decides how this edit competes with other clients for the key:
      *

@@ -35,11 +35,16 @@ static bool volumes_keep_times(struct volumes *volumes)
 }
 
 /* A time in the future is not kept, so such an object gets the present time. */
+bool import_keeps_time(const struct master *master, uint64_t modified_ms)
+{
+    return modified_ms && modified_ms <= clock_latest_ms(master) &&
+           volumes_keep_times(master->volumes);
+}
+
 static void add_time(const struct master *master, uint64_t modified_ms, struct buf *lines)
 {
     char text[24];
-    if (!modified_ms || modified_ms > clock_latest_ms(master) ||
-        !volumes_keep_times(master->volumes))
+    if (!import_keeps_time(master, modified_ms))
         return;
 
     (void)snprintf(text, sizeof text, "%" PRIu64, modified_ms);

@@ -26,6 +26,8 @@ enum import_right {
 
 [[nodiscard]] enum import_right import_decide(const struct importer *importer);
 
+/* Returns whether an object or a delete marker can keep this claimed time. */
+[[nodiscard]] bool import_keeps_time(const struct master *master, uint64_t modified_ms);
 /* Adds the claimed time and ETag to an object's stored headers. Either is left out if it cannot be
  * kept. The caller has checked that the sender may make the claim. */
 void import_grant(const struct master *master, const struct import_claim *claim, struct buf *lines);

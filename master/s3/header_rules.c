@@ -44,7 +44,7 @@ static const struct {
     const char *headers;
     unsigned refused_by;
 } known[] = {
-    {CONDITIONS IMPORTING, CHANGES_STORE},
+    {CONDITIONS IMPORTING APPENDING, CHANGES_STORE},
     /* The client would expect only a part of the object to change. */
     {RANGES, UPLOADS | DELETES_OBJECTS},
     /* Success would seem to confirm the encryption. */

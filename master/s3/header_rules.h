@@ -2,6 +2,7 @@
 #pragma once
 
 #include "common/format/objects/import_stamp.h"
+#include "common/protocol/import_history.h"
 #include "master/s3/acls.h"
 #include "master/s3/dispatch.h"
 #include "master/s3/lifecycle/lifecycle.h"
@@ -13,6 +14,7 @@
 /* An operation that uses these headers verifies the checksum, or refuses an unknown algorithm. */
 #define CHECKSUMS "x-amz-checksum-* x-amz-trailer "
 #define IMPORTING IMPORT_HEADER " "
+#define APPENDING IMPORT_AFTER_HEADER " "
 #define LOCKING   S3_LOCK_MODE " " S3_LOCK_UNTIL " " S3_LOCK_LEGAL_HOLD " "
 /* The encryption key (SSE-C) of the object, and that of a copy's source. */
 #define KEYED        S3_CLIENT_KEY "algorithm " S3_CLIENT_KEY "key " S3_CLIENT_KEY "key-MD5 "

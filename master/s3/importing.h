@@ -25,6 +25,11 @@ static inline bool s3_may_import(const struct s3 *s3)
  * clients will see. Either is left out if it cannot be kept, or if the sender may not claim it.
  * Returns false if it has refused the request. */
 [[nodiscard]] bool s3_import_grant_claim(struct s3 *s3, uint64_t size, struct buf *lines);
+/* Adds to an edit what an import's PUT or DELETE asks for: its place in the key's history
+ * (common/protocol/import_history.h), and a delete marker's stamp and time. Returns ST_DENIED or
+ * ST_BAD_REQUEST if the request must be refused. */
+[[nodiscard]] enum status s3_import_describe_edit(const struct s3 *s3,
+                                                  struct edit_operation *order);
 /* Returns the text that begins with the stamp for the request's new object or delete marker, or
  * NULL if it gets none. */
 const char *s3_import_stamp(const struct s3 *s3);

@@ -1,6 +1,8 @@
 /* Writes and reads the description of an account; see account_report.h. */
 #include "common/protocol/reports/account_report.h"
 
+static const char *const encryption_names[] = {"unknown", "confirmed", "ignored", "refused", NULL};
+
 static void wire_permissions(struct wire *wire, struct prefix_permissions *may)
 {
     wire_text(wire, "prefix", &may->prefix);
@@ -17,6 +19,7 @@ static void wire_report(struct wire *wire, struct account_report *report)
     wire_bool(wire, "admin", &report->admin);
     wire_bool(wire, "keys", &report->keys);
     wire_bool(wire, "overwrite", &report->overwrite);
+    report->encryption = wire_choice(wire, "encryption", report->encryption, encryption_names);
 
     wire_text(wire, "s3", &report->s3);
     if (wire_optional(wire, "s3_direct", &report->has_s3_direct))

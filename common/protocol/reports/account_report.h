@@ -13,12 +13,21 @@ struct prefix_permissions {
     bool settings; /* The account may change the bucket's settings. */
 };
 
+/* What the store does with an upload that asks for AES256. */
+enum store_encryption {
+    ENCRYPTION_UNKNOWN, /* The master has not said. */
+    ENCRYPTION_CONFIRMED,
+    ENCRYPTION_IGNORED, /* It stores plain text, because of --allow-unencrypted. */
+    ENCRYPTION_REFUSED
+};
+
 struct account_report {
     struct prefix_permissions may; /* These apply to the request's ?prefix, or to "/". */
     bool has_policies;             /* The account has policies instead of prefixes. */
     bool admin;
     bool keys;      /* The account may manage access keys. */
     bool overwrite; /* The master runs with --overwrite. */
+    enum store_encryption encryption;
     const char *s3; /* The URL of the S3 endpoint, or "" if there is none. */
     /* If `s3` is the master's --s3-url, this is the endpoint's own URL. Otherwise it is "". */
     bool has_s3_direct;

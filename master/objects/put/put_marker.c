@@ -1,5 +1,8 @@
 /* The edits that store a delete marker. A marker is a PUT of an empty object, which ends up under a
  * version key. */
+#include <inttypes.h>
+
+#include "common/format/objects/modified_time.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/objects/put/put_state.h"
@@ -14,6 +17,12 @@ static enum status marker_check(struct put *put)
     bool exists = live || (edit->rec.state == KEY_UNLINKED && put->stores == DELETE_MARKER);
 
     put->op.overwrite = true;
+    if (edit->op.marker_kept_ms) {
+        buf_clear(&put->headers);
+        buf_addf(&put->headers, STORED_MODIFIED ": %" PRIu64 "\n", edit->op.marker_kept_ms);
+        put->op.headers = put->headers.data;
+    }
+
     enum status st = history_mode(&put->edit, &put->mode);
     if (!st && !exists && edit->op.must_exist)
         st = ST_NOT_FOUND;

@@ -78,6 +78,8 @@ enum status history_mode(struct edit *edit, struct history_mode *mode)
     }
 
     mode->versioning = settings->versioning;
+    if (edit->op.ignores_suspension && mode->versioning == VERSIONING_SUSPENDED)
+        mode->versioning = VERSIONING_ENABLED;
     mode->lock_fingerprint = lock ? hash_bytes(0, lock, strlen(lock)) : 0;
     if (mode->versioning != VERSIONING_NEVER)
         return ST_OK;
@@ -317,6 +319,22 @@ static enum status check_sharing(const struct edit *edit, enum status found)
     return !st && newest ? ST_CONFLICT : st;
 }
 
+/* Returns ST_CONDITION unless the operation's predecessor is the key's newest version. */
+static enum status check_predecessor(const struct edit *edit)
+{
+    struct version_id newest = version_id_of(edit->rec.generation, edit->rec.naming);
+    if (!edit->rec.location_count) {
+        struct edit_version found;
+        enum status st = history_before(edit, UINT64_MAX, &found);
+        newest = st ? (struct version_id){VERSION_NONE, 0}
+                    : version_id_of(found.rec.generation, found.rec.naming);
+        record_free(&found.rec);
+        if (st && st != ST_NOT_FOUND)
+            return st;
+    }
+    return version_id_equal(newest, edit->op.predecessor) ? ST_OK : ST_CONDITION;
+}
+
 enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
 {
     struct history_mode mode;
@@ -327,6 +345,8 @@ enum status history_prepare(struct edit *edit, const struct edit_flow **flow)
         st = check_sharing(edit, st);
     if (!st && edit->op.seen)
         st = check_seen(edit);
+    if (!st && edit->op.has_predecessor)
+        st = check_predecessor(edit);
 
     bool removes = *flow == &delete_flow || *flow == &unlink_flow;
     if (st || !removes)

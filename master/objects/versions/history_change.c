@@ -361,8 +361,10 @@ enum status history_file_marker(struct edit *edit, const struct meta *meta)
 {
     struct slot *slot = find_slot(edit, id_of(&edit->rec));
     buf_clear(&slot->text);
+    if (edit->op.marker_kept_ms)
+        buf_adds(&slot->text, meta->headers);
     if (edit->op.marker_stamp)
-        buf_addf(&slot->text, IMPORT_STAMP ": %s\n", edit->op.marker_stamp);
+        buf_addf(&slot->text, IMPORT_STAMP ": %.*s\n", IMPORT_STAMP_LENGTH, edit->op.marker_stamp);
 
     slot->meta = (struct meta){.time_ms = meta->time_ms, .headers = buf_text(&slot->text)};
     return move_to_history(edit, slot);

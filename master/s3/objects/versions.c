@@ -3,6 +3,7 @@
 
 #include <strings.h>
 
+#include "common/format/objects/modified_time.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/http/conditions.h"
 #include "master/context.h"
@@ -70,7 +71,11 @@ static void refuse_marker(struct s3 *s3, const struct stored *marker)
         return;
     }
 
-    date_format((time_t)(marker->meta.time_ms / 1000), date);
+    const char *lines = marker->meta.headers ? marker->meta.headers : "";
+    date_format(
+        meta_last_modified(&(struct meta){.time_ms = marker->meta.time_ms, .headers = lines}),
+        date);
+    s3_import_time_header(s3, lines);
     http_reply_header(s3->req, "Last-Modified", date);
     http_reply_header(s3->req, "Allow", "DELETE");
     s3_refuse(s3, S3_MethodNotAllowed, NULL);

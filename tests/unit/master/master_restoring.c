@@ -160,6 +160,35 @@ TEST(a_restore_claims_a_time_for_an_existing_key_only_in_a_closed_bucket)
         ck_row(import_decide(&row->importer) == row->right);
 }
 
+TEST(only_the_import_and_the_backup_use_the_objects_of_a_bucket_that_an_import_has_closed)
+{
+    static const struct {
+        const char *name;
+        struct importing_request request;
+        bool is_refused;
+    } rows[] = {
+        {"a client reads", {.action = ACTION_GetObject}, true},
+        {"a client lists", {.action = ACTION_ListBucket}, true},
+        {"a client reads a version", {.action = ACTION_GetObjectVersion}, true},
+        {"a client poses as the import", {.action = ACTION_GetObject, .is_marked = true}, true},
+        {"a client asks for the region", {.action = ACTION_GetBucketLocation}, false},
+        {"an admin reads", {.action = ACTION_GetObject, .is_admin = true}, true},
+        {"an admin writes", {.action = ACTION_PutObject, .is_admin = true}, true},
+        {"an admin deletes", {.action = ACTION_DeleteObject, .is_admin = true}, true},
+        {"an admin lists", {.action = ACTION_ListBucketVersions, .is_admin = true}, false},
+        {"an admin opens the bucket",
+         {.action = ACTION_DeleteBucketPolicy, .is_admin = true},
+         false},
+        {"the import writes",
+         {.action = ACTION_PutObject, .is_admin = true, .is_marked = true},
+         false},
+        {"the backup reads", {.action = ACTION_GetObject, .is_backup = true}, false},
+    };
+
+    FOR_EACH (row, rows)
+        ck_row(importing_refuses(&row->request) == row->is_refused);
+}
+
 int main(void)
 {
     return run_tests();

@@ -10,7 +10,8 @@ TEST(a_report_survives_a_round_trip)
 {
     const char *text =
         "{\"prefix\":\"/\",\"list\":false,\"download\":false,\"write\":false,\"settings\":false,"
-        "\"has_policies\":true,\"admin\":false,\"keys\":false,\"overwrite\":true,\"s3\":\"\","
+        "\"has_policies\":true,\"admin\":false,\"keys\":false,\"overwrite\":true,"
+        "\"encryption\":\"ignored\",\"s3\":\"\","
         "\"name\":\"app\",\"prefixes\":[{\"prefix\":\"/a%20b/\",\"list\":true,\"download\":true,"
         "\"write\":false,\"settings\":false}]}\n";
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
