@@ -1,4 +1,4 @@
-"""The speed of `larder import` against rclone's, and its memory for more and more objects."""
+"""The speed of `larder import` against rclone's, and its time and memory for more objects and versions."""
 
 import contextlib
 import functools
@@ -18,6 +18,7 @@ from rows_s3 import ask
 sys.path.append(os.path.join(os.path.dirname(means.HERE), "clients", "support"))
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio  # noqa: E402
 
+VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 ENVIRONMENT = {
     "PATH": os.environ["PATH"],
     "AWS_ACCESS_KEY_ID": ROOT_USER,
@@ -106,13 +107,13 @@ def speed_row(b, bucket, what, unit, fill):
         owner.doCleanups()
 
 
-def peak_memory(b, objects):
-    """Returns MiB. It reads /proc, because a child's ru_maxrss includes the memory of Python."""
-    with new_store(b, "import-source") as source, new_store(b, "import-destination") as store:
-        means.load(source.url, "put", 32, keys=objects, size=16, prefix="/many/")
-        peak = 0
+def measure_import(b, source, bucket):
+    """Returns the seconds and the peak MiB of an import into a new store. It reads /proc, because a child's
+    ru_maxrss includes the memory of Python."""
+    with new_store(b, "import-destination") as store:
+        began, peak = time.monotonic(), 0
         with subprocess.Popen(
-            import_command(store, source.s3_url, "many"),
+            import_command(store, source.s3_url, bucket),
             env=ENVIRONMENT,
             text=True,
             stdout=subprocess.DEVNULL,
@@ -123,7 +124,47 @@ def peak_memory(b, objects):
                 time.sleep(0.02)
         if process.returncode:
             raise Failed("larder import exited with %d" % process.returncode)
-        return peak / 1024
+        return time.monotonic() - began, peak / 1024
+
+
+def import_objects(b, objects: int) -> tuple[float, float]:
+    with new_store(b, "import-source") as source:
+        means.load(source.url, "put", 32, keys=objects, size=16, prefix="/many/")
+        return measure_import(b, source, "many")
+
+
+def import_versions(b, versions: int) -> tuple[float, float]:
+    """One key, in the middle of the listing, has a tenth of the versions. Each other key has nine."""
+    with new_store(b, "import-source") as source:
+        ask("PUT", source.s3_url + "/many", b"")
+        ask("PUT", source.s3_url + "/many?versioning", VERSIONING)
+        for prefix in "/many/a", "/many/z":
+            for seed in range(9):
+                means.load(source.url, "put", 32, keys=versions // 20, size=16, prefix=prefix, seed=seed + 1)
+        means.load(source.url, "put", 1, keys=1, count=versions // 10, size=16, prefix="/many/m")
+        return measure_import(b, source, "many")
+
+
+def history_rows(b) -> None:
+    """The three rows share their measurements."""
+    few, many = 20000, 200000
+    of_versions = functools.cache(functools.partial(import_versions, b))
+
+    def microseconds(versions: int) -> float:
+        return of_versions(versions)[0] / versions * 1e6
+
+    for row, first, second in (
+        (Row("import-history-version", "time to import a version", "a current object", 1.5, "us",
+             "ratio most"),
+         lambda: microseconds(few), lambda: import_objects(b, few)[0] / few * 1e6),
+        (Row("import-history-growth", "time for each of 200,000 versions", "each of 20,000", 1.3, "us",
+             "ratio most"),
+         lambda: microseconds(many), lambda: microseconds(few)),
+        (Row("import-history-memory", "peak memory for 200,000 versions", "that for 20,000", 1.5, "MiB",
+             "ratio most"),
+         lambda: of_versions(many)[1], lambda: of_versions(few)[1]),
+    ):
+        b.row(row, first, second, turns=1, after=lambda: None)
 
 
 def listing_rate(store, seconds):
@@ -180,8 +221,9 @@ def all_rows(b):
             "MiB",
             "ratio most",
         ),
-        lambda: peak_memory(b, 100000),
-        lambda: peak_memory(b, 10000),
+        lambda: import_objects(b, 100000)[1],
+        lambda: import_objects(b, 10000)[1],
         turns=1,
         after=lambda: None,
     )
+    history_rows(b)

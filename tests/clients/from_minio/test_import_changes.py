@@ -247,7 +247,7 @@ class Changes(ImportTest):
         self.put_at_source("/vault/z z", b"current")
 
         # "z z" adds one current and one older version.
-        output = self.run_import("vault", status=1, copied=key_count + 1)
+        output = self.run_import("--current-only", "vault", status=1, copied=key_count + 1)
 
         older = version_count - key_count + 1
         self.assertRegex(output, rf"vault: {older} older versions .*, 1 of them still locked\n")

@@ -104,7 +104,7 @@ class FromMinio(ImportTest):
             request_lines.append(request_line)
             return body.replace(b">false<", b">true <") if "versions=" in request_line else body
 
-        self.assert_import_fails(message="too large", url=self.relay(make_listings_endless))
+        self.assert_import_fails("--current-only", message="too large", url=self.relay(make_listings_endless))
 
         # inspect-data calls the bucket `volume`, so no search was sent for it.
         self.assertNotIn("volume=vault", "".join(request_lines))
@@ -156,8 +156,7 @@ class FromMinio(ImportTest):
         keys += ["/photos/a/parts", "/vault/a/locked", "/photos/a"]
 
         # The import fails because it would leave locked versions behind.
-        output = self.run_import(*options, "--dry-run", status=1)
-        self.assertRegex(output, r"vault: 1 older version .*, 1 of them still locked, and 1 delete marker\n")
+        output = self.run_import(*options, "--dry-run", status=1, old_versions=1, delete_markers=1)
         self.assertIn("vault: any older versions of 2 hidden keys", output)
 
         # With permission to do so, it copies every current object.
@@ -223,6 +222,7 @@ class FromMinio(ImportTest):
         receiver = Receiver(self)
         old_receiver = Receiver(self)
         self.start(
+            "--allow-unencrypted",
             "--webhooks",
             targets_file(app=receiver),
             MINIO_SITE_REGION="anywhere",
@@ -268,14 +268,14 @@ class FromMinio(ImportTest):
             "photos: notifications about reads",
             "photos: anonymous requests for versions: they get 403, unless you allow "
             "s3:GetObjectVersion or a similar action",
-            "vault: the version IDs: programs that have noted them, such as DVC and Quilt, will not find "
-            "those versions",
             "vault: anonymous downloads of missing objects: they get 403 instead of 404, unless you allow "
             "s3:ListBucket, which reveals all keys",
             "vault: anonymous copies of tagged objects: allow s3:GetObjectTagging for the original, and "
             "s3:PutObjectTagging for the copy",
             "vault: anonymous requests that set a lock: allow s3:PutObjectRetention and "
             "s3:PutObjectLegalHold, or use an access key",
+            "vault: the version IDs: programs that have noted them, such as DVC and Quilt, need the table "
+            "from --version-ids",
         ]
         self.assertEqual(re.findall(r"(?:photos|vault): .*", output), omitted)
 

@@ -104,7 +104,7 @@ class Moved(ClientTest):
         for _ in range(2):
             output = self.import_from_minio("rules").stdout
             self.assertIn(f"rules: the lifecycle rule '{special['ID']}'", output)
-            self.assertIn("DVC and Quilt", output)
+            self.assertNotIn("version IDs", output)  # The bucket has no version.
             self.assertNotIn("setting differs", output)
 
         imported = self.cluster.boto3().get_bucket_lifecycle_configuration(Bucket="rules")

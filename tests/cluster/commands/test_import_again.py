@@ -58,7 +58,7 @@ class Again(ImportTest, ShardedS3Test):
         self.give_parts(MULTIPART, [b"x"], LOCK)
         self.run_import(programs=programs, copied=2)
 
-    def check_changes_in_place(self):
+    def check_changes_in_place(self, has_history=True):
         """Continues after import_locked_objects()."""
         versions_before = self.versions("/vault")
 
@@ -81,7 +81,8 @@ class Again(ImportTest, ShardedS3Test):
 
         # An object can still be deleted in the source, and come back.
         self.expect(self.source.delete(SMALL), 204)
-        self.run_import("--delete", LEAVE_LOCKED, deleted=1)
+        self.run_import("--delete", LEAVE_LOCKED, **{"delete_markers" if has_history else "deleted": 1})
+        self.expect(self.s3.head(SMALL), 404)
         self.put_at_source(SMALL, b"back")
         self.run_import(LEAVE_LOCKED, copied=1)
 
@@ -95,7 +96,7 @@ class Again(ImportTest, ShardedS3Test):
         for store in stores:
             store.restart_as(BIN)
 
-        self.check_changes_in_place()
+        self.check_changes_in_place(has_history=False)
 
     def test_changes_arrive_in_place_in_a_store_with_shards(self):
         store = self.sharded(shards=2)  # This makes `self.s3` the new store's client.
@@ -207,9 +208,10 @@ class Again(ImportTest, ShardedS3Test):
         self.put_at_source("/vault/secret", b"new")
         self.deny_at_source("GetObjectRetention GetObjectLegalHold", "vault/s*")
 
-        output = self.run_import(status=1)
+        # The version must not arrive without its lock.
+        self.assertIn("may not read", self.run_import(status=1, old_versions=0))
 
-        self.assertIn(LEAVE_LOCKED, output)
+        self.assertIn(LEAVE_LOCKED, self.run_import("--current-only", status=1))
 
     def test_what_keeps_objects_private_is_not_removed(self):
         self.start_destination()
@@ -256,6 +258,7 @@ class Again(ImportTest, ShardedS3Test):
         is_interfering = False
 
         def interfere(request, body):
+            request = request.split("?")[0]
             if is_interfering and request == "HEAD /vault/locked":
                 self.s3.put("/vault/locked", retention("GOVERNANCE", 2200), retention="")
             if is_interfering and request == "HEAD /vault/replaced":
@@ -313,15 +316,16 @@ class Again(ImportTest, ShardedS3Test):
         self.ok(self.s3.put("/ours"))
 
         # The older versions have 5, 3 and 2 bytes. Those of "held" and "gone" are locked.
-        summary = r"vault: 3 older versions \(10\D*\), 2 of them still locked, and 1 delete marker\n"
+        summary = r"vault: 3 older versions \(10\D*\), 2 of them still locked, and 1 delete marker"
         for options in ["--dry-run"], []:
-            output = self.run_import(*options, status=1)
+            output = self.run_import("--current-only", *options, status=1)
             self.assertRegex(output, summary)
             self.assertIn(LEAVE_LOCKED, output)
             self.assertNotIn("has arrived", output)
 
-        output = self.run_import(LEAVE_LOCKED)
-        self.assertRegex(output, summary)
+        # The bucket does not get them later either.
+        output = self.run_import(LEAVE_LOCKED, old_versions=0)
+        self.assertRegex(output, summary + ": a bucket gets them only if")
         self.assertIn("/ours/ is only in larder", output)
 
     def import_quota_of_10_bytes(self):

@@ -75,7 +75,7 @@ DIFFERENCES = [
                objects="lock", facts=[LOCK]),
     Difference(["undo_unlink"], objects=ALL_OBJECTS, facts=[TIME]),
 
-    # Older versions and unfinished uploads are not copied.
+    # Older versions and unfinished uploads are not copied. An import gives the versions new IDs.
     Difference([*NEW_NAME, "larder_import"], objects="version$|unfinished", absent=LEFT_BEHIND),
 
     # Only S3 can copy an encrypted object.

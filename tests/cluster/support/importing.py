@@ -3,6 +3,8 @@
 import os
 import re
 import subprocess
+from urllib.parse import unquote_plus
+from xml.etree import ElementTree
 
 from command_runner import LIMIT
 from harness import BIN, md5
@@ -129,7 +131,8 @@ class ImportTest(NotificationTest):
         output = self.finish(process)
         self.assertEqual(process.returncode, status, output)
         rows = {
-            name.replace(" ", "_"): int(n) for name, n in re.findall(r"(?m)^ *([a-z ]+?):?  +(\d+)", output)
+            name.replace(" ", "_"): int(number.replace(",", ""))
+            for name, number in re.findall(r"(?m)^ *([a-z ]+?):?  +([\d,]+)", output)
         }
         self.assertEqual({name: rows.get(name, 0) for name in counts}, counts, output)
         return output
@@ -146,9 +149,9 @@ class ImportTest(NotificationTest):
             self.put_at_source(key, part, uploadId=upload, partNumber=number)
         self.ok(self.source.complete(key, upload, parts))
 
-    def view(self, s3, key):
+    def view(self, s3, key, **query):
         """Returns what an import must preserve: an object's MD5, headers and tags."""
-        response, tags = self.ok(s3.get(key)), self.ok(s3.get(key, tagging=""))
+        response, tags = self.ok(s3.get(key, **query)), self.ok(s3.get(key, tagging="", **query))
         headers = {
             name: value
             for name, value in response.headers.items()
@@ -165,6 +168,56 @@ class ImportTest(NotificationTest):
         """Returns the IDs of larder's versions and delete markers."""
         listing = self.ok(self.s3.get(bucket, versions=""))
         return texts(listing, "Version/VersionId") + texts(listing, "DeleteMarker/VersionId")
+
+    def listed_versions(self, s3, bucket):
+        """Returns a dictionary for each version and delete marker, in the order of the listing."""
+        entries, position = [], {}
+        while True:
+            page = self.ok(s3.get(bucket, versions="", encoding_type="url", **position))
+            root = ElementTree.fromstring(page.body)
+            for item in root:
+                kind = item.tag.split("}")[-1]
+                if kind in ("Version", "DeleteMarker"):
+                    entry = {part.tag.split("}")[-1]: part.text for part in item}
+                    entries.append(entry | {"kind": kind, "Key": f"{bucket}/{unquote_plus(entry['Key'])}"})
+            if root.findtext("{*}IsTruncated") == "false":
+                return entries
+            position = {"key_marker": unquote_plus(root.findtext("{*}NextKeyMarker")),
+                        "version_id_marker": root.findtext("{*}NextVersionIdMarker")}
+
+    def inventory(self, s3, bucket):
+        """Returns all that an import must preserve of each key's versions, the newest first."""
+        keys = {}
+        for entry in self.listed_versions(s3, bucket):
+            facts = {name: entry[name] for name in ("kind", "IsLatest", "LastModified")}
+            if entry["kind"] == "Version":
+                facts |= {"ETag": entry["ETag"], "Size": entry["Size"],
+                          "view": self.view(s3, entry["Key"], versionId=entry["VersionId"])}
+            keys.setdefault(entry["Key"], []).append(facts)
+        return keys
+
+    def assert_same_history(self, *buckets):
+        self.maxDiff = None
+        for bucket in buckets:
+            self.assertEqual(self.inventory(self.s3, bucket), self.inventory(self.source, bucket))
+
+    def set_versioning(self, bucket, status):
+        """Changes a bucket of the source."""
+        document = f"<VersioningConfiguration><Status>{status}</Status></VersioningConfiguration>"
+        self.put_at_source(bucket, document.encode(), versioning="")
+
+    def give_history(self, key, *contents, headers=None):
+        """Adds versions to a key of the source, the oldest first. None stands for a delete marker."""
+        for content in contents:
+            if content is None:
+                self.expect(self.source.delete(key), 204)
+            else:
+                self.put_at_source(key, content, headers)
+
+    def ids_of(self, s3, key):
+        """Returns the IDs of a key's versions, the oldest first."""
+        entries = self.listed_versions(s3, "/" + key.split("/")[1])
+        return [entry["VersionId"] for entry in reversed(entries) if entry["Key"] == key]
 
     def assert_arrived(self, *keys):
         for key in keys:

@@ -173,13 +173,13 @@ static void import_and_check(void (*run)(struct import_job *job), struct row row
     ck_assert_msg(import.counts[COUNT_ERRORS] == row.errors, "%s: wrong count of errors", row.name);
     ck_assert_msg(import.counts[COUNT_KEPT] == row.kept, "%s: wrong count of kept policies",
                   row.name);
-    ck_assert_msg(strstr(buf_text(&import.omissions), or_else(row.omits, "")), "%s: %s", row.name,
-                  buf_text(&import.omissions));
+    ck_assert_msg(strstr(buf_text(&import.omissions[OMITTED_SETTING]), or_else(row.omits, "")),
+                  "%s: %s", row.name, buf_text(&import.omissions[OMITTED_SETTING]));
 
     remote_close(&job.source);
     remote_close(&job.larder);
     buf_free(&job.settings);
-    buf_free(&import.omissions);
+    buf_free(&import.omissions[OMITTED_SETTING]);
     buf_free(&stored);
 }
 

@@ -16,6 +16,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/import/bucket.h"
 #include "tools/larder/import/drives.h"
+#include "tools/larder/import/id_table.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/policies_only.h"
 #include "tools/larder/import/users.h"
@@ -28,7 +29,7 @@
 enum { DEFAULT_JOBS = 16 };
 
 struct import_command {
-    char *master, *endpoint, *users;
+    char *master, *endpoint, *users, *version_ids;
     struct option_list minio_data;
     bool adds_missing_users;
     struct import import;
@@ -117,9 +118,10 @@ static bool check_account(const struct account_report *account, bool has_users)
 /* Fills in larder's S3 endpoint, and checks that the access key may import. The URL comes from the
  * master unless `url` is given. The request is signed with the access key alone, because the S3
  * endpoint does not accept the cluster secret. */
-static bool describe_larder(struct endpoint *larder, struct client *client, const char *url,
+static bool describe_larder(struct endpoint *larder, struct import *import, const char *url,
                             bool has_users)
 {
+    struct client *client = import->client;
     access_key_use_alone();
     *larder = (struct endpoint){.access_key = access_key_is_set() ? access_key_name() : NULL,
                                 .secret_key = access_key_secret()};
@@ -139,6 +141,7 @@ static bool describe_larder(struct endpoint *larder, struct client *client, cons
     struct account_report account;
     account_report_read(&account, json);
     bool ok = check_account(&account, has_users);
+    import->encryption = account.encryption;
     url = url ? url : account.s3; /* The text belongs to `json`. */
     wire_memory_free(&account.memory);
     if (!ok)
@@ -319,7 +322,9 @@ static bool import_objects(struct import *import, const struct endpoint *source,
     buf_free(&import->buckets);
     remote_close(&job.source);
     remote_close(&job.larder);
-    buf_free(&import->omissions);
+    buf_free(&import->closed_buckets);
+    for (enum omission_rank rank = 0; rank < OMISSION_RANKS; rank++)
+        buf_free(&import->omissions[rank]);
     return ok;
 }
 
@@ -331,6 +336,10 @@ static bool check_options(const struct import_command *command)
         other = "--users";
     else if (command->minio_data.count)
         other = "--minio-data";
+    else if (command->version_ids)
+        other = "--version-ids";
+    else if (import->is_current_only)
+        other = "--current-only";
     else if (import->deletes)
         other = "--delete";
     else if (import->copies_deleted)
@@ -383,11 +392,17 @@ static int run(void *arg, char *const *args, int count)
         ok = import->drives != NULL;
     }
     if (ok)
-        ok = describe_larder(&larder, client, command->endpoint, command->users != NULL);
+        ok = describe_larder(&larder, import, command->endpoint, command->users != NULL);
     if (ok && command->users)
         ok = import_users_check(client, &users);
+    if (ok && command->version_ids) {
+        import->ids = id_table_new(command->version_ids);
+        ok = import->ids != NULL;
+    }
     if (ok)
         ok = import_objects(import, &source, &larder, args + 1, count - 1);
+    if (!id_table_end(import->ids, import->has_read_source && !import_is_stopping(import)))
+        ok = false;
 
     /* The users are imported even if some objects have failed. */
     if (command->users && import->has_read_source && !interrupt_seen()) {
@@ -408,11 +423,14 @@ static int run(void *arg, char *const *args, int count)
 static const char summary[] =
     "Copies the named buckets, or all, from the S3 store at URL, which it never changes. Set\n"
     "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to that store's access key. It copies bucket\n"
-    "settings, and current objects with their times, ETags, metadata, tags and locks. It then\n"
-    "compares both listings, and lists what it did not carry. Run it again to resume, or to copy\n"
-    "what has changed.\n"
+    "settings, and objects with their times, ETags, metadata, tags, locks and encryption. A "
+    "bucket\n"
+    "that it creates also gets the old versions and delete markers, and is closed until it has\n"
+    "them. It then compares both listings, and lists what it did not carry. Run it again to\n"
+    "resume, or to copy what has changed.\n"
     "For a complete move, and for objects that MinIO does not list, see larder-migration(7).\n"
-    "Exit status: 0 every object and user has arrived, 1 some may not have, 2 usage error.\n\n"
+    "Exit status: 0 all objects, versions and users have arrived, 1 some may not have, 2 usage "
+    "error.\n\n"
     "Examples:\n"
     "  # See what an import of all buckets would do.\n"
     "  larder import --dry-run http://minio:9000\n"
@@ -439,6 +457,11 @@ int import_run(int argc, char **argv)
         {"minio-data", 0, OPTION_LIST, &command.minio_data, 0, 0, NULL, "DIR,...",
          "directories of MinIO's drives, to search for objects that MinIO does not list; the "
          "import says if it needs them"},
+        {"current-only", 0, OPTION_FLAG, &import->is_current_only, 0, 0, NULL, NULL,
+         "copy no old versions or delete markers; a bucket that is created in this way never gets "
+         "them"},
+        {"version-ids", 0, OPTION_TEXT, &command.version_ids, 0, 0, NULL, "FILE",
+         "replace FILE with a CSV table of each imported version's old and new ID"},
         {"dry-run", 'n', OPTION_FLAG, &import->is_dry_run, 0, 0, NULL, NULL,
          "print what would be done, and change nothing"},
         {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,
@@ -452,9 +475,9 @@ int import_run(int argc, char **argv)
         {"bucket-policies-only", 0, OPTION_FLAG, &import->is_policies_only, 0, 0, NULL, NULL,
          "only copy the bucket policies; change no object, and create no bucket"},
         {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,
-         "delete imported objects that the source no longer has"},
+         "delete imported objects, and destroy unlocked versions, that the source no longer has"},
         {"leave-locked-versions", 0, OPTION_FLAG, &import->leaves_locked, 0, 0, NULL, NULL,
-         "accept that older versions under object lock remain only at the source"},
+         "accept that locked versions which are not copied remain only at the source"},
         {"ignore-etags", 0, OPTION_FLAG, &import->ignores_etags, 0, 0, NULL, NULL,
          "do not verify the bytes against the source's ETags"},
         {"trust-source-ip", 0, OPTION_FLAG, &import->trusts_source_ip, 0, 0, NULL, NULL,

@@ -2,18 +2,20 @@
  * worker. */
 #include "tools/larder/import/bucket.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 
 #include "common/base/alloc.h"
 #include "common/format/lifecycle/rules.h"
-#include "common/format/network/url.h"
 #include "common/format/xml.h"
 #include "tools/larder/import/drives.h"
 #include "tools/larder/import/history.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/journal.h"
+#include "tools/larder/import/key_history.h"
 #include "tools/larder/import/key_search.h"
+#include "tools/larder/import/listing.h"
 #include "tools/larder/import/object.h"
 #include "tools/larder/import/page.h"
 #include "tools/larder/import/remote.h"
@@ -26,7 +28,8 @@ enum { TRACE_SAMPLE = 1000 };
 typedef void entry_handler(struct import_job *job, const struct import_page_entry *entry);
 
 struct task {
-    entry_handler *handle;
+    entry_handler *handle; /* If it is NULL, the task is the `history` of a key. */
+    struct key_history history;
     struct import_page_entry entry;
 };
 
@@ -48,6 +51,10 @@ static void *begin_worker(void *arg)
     *job = (struct import_job){.import = parent->import,
                                .bucket = parent->bucket,
                                .was_empty = parent->was_empty,
+                               .has_locks = parent->has_locks,
+                               .may_have_acls = parent->may_have_acls,
+                               .has_history = parent->has_history,
+                               .is_closed = parent->is_closed,
                                .rules = parent->rules};
     if (remote_open(&job->source, &parent->source.endpoint) &&
         remote_open(&job->larder, &parent->larder.endpoint))
@@ -60,14 +67,19 @@ static void *begin_worker(void *arg)
 static void work(void *job, void *item)
 {
     struct task *task = item;
-    task->handle(job, &task->entry);
+    if (task->handle)
+        task->handle(job, &task->entry);
+    else
+        key_history_import(job, &task->history);
+
+    key_history_free(&task->history);
     free(task);
 }
 
 static void submit(struct workers *workers, entry_handler *handle,
                    const struct import_page_entry *entry)
 {
-    const struct task task = {handle, *entry};
+    const struct task task = {.handle = handle, .entry = *entry};
     workers_submit_copy(workers, &task, sizeof task);
 }
 
@@ -87,103 +99,6 @@ static void run_pass(struct import_job *job,
     workers_finish(workers);
 }
 
-/* --- Listing --- */
-
-/* Lists the current objects or the versions of a bucket, with one page in memory at a time. The
- * caller sets the first two or three members, and zeroes the rest. */
-struct s3_listing {
-    struct remote *remote; /* It may be used for other requests during the listing. */
-    const char *bucket;
-    const char *versions_prefix; /* If not NULL, the versions with this prefix are listed. */
-    struct import_page page;
-    struct import_page_entry entry;
-    bool has_failed; /* The remote has the reason. */
-};
-
-static void add_versions_query(struct buf *query, const struct s3_listing *listing)
-{
-    const struct import_page *page = &listing->page;
-    buf_adds(query, "?versions=&encoding-type=url");
-    if (*listing->versions_prefix)
-        url_put_text(query, "prefix", listing->versions_prefix);
-    if (page->version_token && *page->version_token)
-        url_put_text(query, "version-id-marker", page->version_token);
-
-    /* An encoded token already has its escapes, but writes a space as '+'. */
-    buf_adds(query, page->token ? "&key-marker=" : "");
-    for (const char *at = page->token; at && *at; at++) {
-        if (page->is_encoded && *at == '%')
-            buf_addc(query, '%');
-        else
-            key_encode(query, page->is_encoded && *at == '+' ? " " : at, 1);
-    }
-}
-
-static bool is_same_text(const char *a, const char *b)
-{
-    return !strcmp(a ? a : "", b ? b : "");
-}
-
-static bool fetch_page(struct s3_listing *listing)
-{
-    struct remote *remote = listing->remote;
-    SCOPED_BUF query = {};
-    struct import_page page = {};
-    const char *token = listing->page.token;
-    bool lists_versions = listing->versions_prefix != NULL;
-
-    if (lists_versions)
-        add_versions_query(&query, listing);
-    else
-        buf_adds(&query, "?list-type=2&encoding-type=url");
-    if (token && !lists_versions)
-        url_put_text(&query, "continuation-token", token);
-
-    bool ok = remote_get(remote, listing->bucket, NULL, query.data + 1);
-    if (ok && (!import_page_parse(&page, buf_text(&remote->body), remote->body.len) ||
-               page.has_versions != lists_versions))
-        ok = remote_reject(remote, lists_versions
-                                       ? "its list of versions is invalid"
-                                       : "its response is not a valid result of ListObjectsV2");
-
-    if (ok && token && is_same_text(token, page.token) &&
-        is_same_text(listing->page.version_token, page.version_token))
-        ok = remote_reject(remote, "its listing does not advance");
-
-    import_page_free(&listing->page);
-    listing->page = page;
-    return ok;
-}
-
-/* Reads the next `entry`. Returns false at the end, or after a failure. */
-static bool s3_listing_next(struct s3_listing *listing)
-{
-    while (!listing->has_failed && !import_page_next(&listing->page, &listing->entry)) {
-        if (listing->page.root && !listing->page.token)
-            return false;
-        listing->has_failed = !fetch_page(listing);
-    }
-    return !listing->has_failed;
-}
-
-static void s3_listing_free(struct s3_listing *listing)
-{
-    import_page_free(&listing->page);
-}
-
-/* Returns false at the end of the listing, and reports a failure. */
-static bool advance(struct import_job *job, struct s3_listing *listing)
-{
-    if (import_is_stopping(job->import))
-        return false;
-    if (s3_listing_next(listing))
-        return true;
-
-    if (listing->has_failed)
-        (void)import_fail(job, "list", "", listing->remote);
-    return false;
-}
-
 /* --- Copying --- */
 
 static void end_search(struct import_job *job)
@@ -195,25 +110,19 @@ static void end_search(struct import_job *job)
 /* Announces the entries in `batch`, which is an array, hands them to the workers, and clears it. */
 static void submit_batch(struct import_job *job, struct workers *workers, struct buf *batch)
 {
-    struct import *import = job->import;
     const struct import_page_entry *entries = (const void *)batch->data;
-    size_t count = batch->len / sizeof *entries, announced = 0;
-    uint64_t digests[NUMBER_LIST_MAX];
-    SCOPED_BUF why = {};
-    if (import_is_stopping(import))
+    size_t count = batch->len / sizeof *entries;
+    SCOPED_BUF digests = {};
+    if (import_is_stopping(job->import))
         return;
 
     for (size_t i = 0; i < count; i++) {
-        digests[announced] = import_digest_to_announce(import, &entries[i]);
-        announced += digests[announced] != 0;
+        uint64_t digest = import_digest_to_announce(job->import, &entries[i]);
+        if (digest)
+            buf_add(&digests, &digest, sizeof digest);
     }
-    if (announced && !journal_announce(import->journal, digests, announced, &why)) {
-        output_error("could not save the journal of the imports into /%s/%s", job->bucket,
-                     buf_text(&why));
-        import->counts[COUNT_ERRORS]++;
-        import->has_given_up = true;
+    if (!import_announce(job, &digests))
         return;
-    }
 
     /* Submit the entries even if the import is stopping, because the workers withdraw them. */
     for (size_t i = 0; i < count; i++)
@@ -225,7 +134,7 @@ static void copy_objects(struct import_job *job, struct workers *workers)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
     SCOPED_BUF batch = {};
-    while (advance(job, &listing)) {
+    while (s3_listing_advance(job, &listing)) {
         if (job->search)
             key_search_add_listed(job->search, listing.entry.key);
 
@@ -253,11 +162,11 @@ static bool check_permissions(struct import_job *job, const char *key)
     const char *why = "the source's access key may not read them";
     job->has_checked_permissions = true;
     if (is_denied(job, key, "tagging="))
-        import_omit(job, "any tags of objects", why);
+        import_omit_as(job, OMITTED_DATA, "any tags of objects", why);
 
     if (!is_denied(job, key, "retention=") && !is_denied(job, key, "legal-hold="))
         return true;
-    import_omit(job, "any locks of objects", why);
+    import_omit_as(job, OMITTED_DATA, "any locks of objects", why);
     if (!remote_get(&job->larder, job->bucket, NULL, "object-lock=") &&
         !remote_get(&job->source, job->bucket, NULL, "object-lock="))
         return true;
@@ -266,6 +175,121 @@ static bool check_permissions(struct import_job *job, const char *key)
                         "its access key needs s3:GetObjectRetention and s3:GetObjectLegalHold");
     return import_fail(job, "import", "", &job->source);
 }
+
+/* --- Copying histories --- */
+
+/* The keys whose versions are announced together. */
+struct history_batch {
+    struct key_history keys[NUMBER_LIST_MAX];
+    size_t count;
+    struct buf digests;
+};
+
+static void submit_histories(struct import_job *job, struct workers *workers,
+                             struct history_batch *batch)
+{
+    bool is_announced = !import_is_stopping(job->import) && import_announce(job, &batch->digests);
+    for (size_t i = 0; i < batch->count; i++) {
+        const struct task task = {.history = batch->keys[i]};
+        if (is_announced)
+            workers_submit_copy(workers, &task, sizeof task);
+        else
+            key_history_free(&batch->keys[i]);
+    }
+
+    batch->count = 0;
+    buf_free(&batch->digests);
+}
+
+/* Takes over the history, and hands the batch to the workers if it is full. */
+static void add_history(struct import_job *job, struct workers *workers,
+                        struct history_batch *batch, struct key_history history)
+{
+    for (size_t i = 0; i < history.originals.count; i++)
+        job->left.has_ids |= strcmp(history.originals.links[i].id, "null") != 0;
+
+    key_history_add_digests(job, &history, &batch->digests);
+    batch->keys[batch->count++] = history;
+    if (!batch->digests.len || batch->count == countof(batch->keys) ||
+        batch->digests.len >= NUMBER_LIST_MAX * sizeof(uint64_t))
+        submit_histories(job, workers, batch);
+}
+
+/* Reads the versions of the source's next key. Returns false if the import must not continue. */
+static bool read_originals(struct import_job *job, struct s3_listing *listing,
+                           struct key_history *history, bool *has_entry)
+{
+    if (job->search)
+        key_search_add_listed(job->search, history->key);
+    if (!job->has_checked_permissions && !check_permissions(job, history->key))
+        return false;
+    return key_history_read(job, listing, &history->originals, has_entry);
+}
+
+/* Walks both lists of versions in key order, and hands each key to a worker. */
+static void copy_histories(struct import_job *job, struct workers *workers)
+{
+    struct s3_listing originals = {
+        .remote = &job->source, .bucket = job->bucket, .versions_prefix = ""};
+    struct s3_listing copies = {
+        .remote = &job->larder, .bucket = job->bucket, .versions_prefix = ""};
+    struct history_batch batch = {};
+    bool has_original = s3_listing_advance(job, &originals);
+    bool has_copy = !job->was_empty && s3_listing_advance(job, &copies);
+    bool ok = true;
+
+    while (ok && (has_original || has_copy) && !originals.has_failed && !copies.has_failed) {
+        if (has_original && !originals.entry.is_storable) {
+            if (originals.entry.is_latest) /* This reports the key. */
+                submit(workers, import_object, &originals.entry);
+            has_original = s3_listing_advance(job, &originals);
+            continue;
+        }
+
+        /* This is negative if only the source lists the key, and positive if only larder does. */
+        int order = has_original && has_copy ? strcmp(originals.entry.key, copies.entry.key)
+                                             : has_copy - has_original;
+        struct key_history history = {
+            .key = xstrdup(order <= 0 ? originals.entry.key : copies.entry.key)};
+        if (order <= 0)
+            ok = read_originals(job, &originals, &history, &has_original);
+        if (ok && order >= 0)
+            ok = key_history_read(job, &copies, &history.copies, &has_copy);
+
+        if (ok && (order <= 0 || import_deletes(job)))
+            add_history(job, workers, &batch, history);
+        else
+            key_history_free(&history);
+    }
+    submit_histories(job, workers, &batch);
+
+    if (!ok || originals.has_failed || copies.has_failed)
+        end_search(job); /* It would take the remaining keys for hidden ones. */
+    s3_listing_free(&originals);
+    s3_listing_free(&copies);
+}
+
+/* MinIO lists the versions of some hidden keys if it is asked for that very key. */
+static void submit_hidden_history(struct import_job *job, struct workers *workers,
+                                  const struct import_page_entry *entry)
+{
+    struct key_history history = {.key = xstrdup(entry->key)};
+    struct history_batch batch = {};
+    bool is_listed = key_history_list(job, &job->source, entry->key, &history.originals);
+    if (is_listed && history.originals.count) {
+        add_history(job, workers, &batch, history);
+        submit_histories(job, workers, &batch);
+        return;
+    }
+
+    key_history_free(&history);
+    if (is_listed) {
+        job->left.hidden_keys++;
+        submit(workers, import_object, entry);
+    }
+}
+
+/* --- What stays behind, and hidden keys --- */
 
 /* Counts the versions of one hidden key, or those of all listed keys if `key` is "". */
 static void count_versions_of(struct import_job *job, struct workers *workers, const char *key)
@@ -319,8 +343,12 @@ static bool submit_hidden(void *arg, const char *key)
 
     if (!job->has_checked_permissions && entry.is_storable && !check_permissions(job, key))
         return false;
-    submit(pass->workers, import_object, &entry);
-    count_versions_of(job, pass->workers, key);
+    if (job->has_history && entry.is_storable) {
+        submit_hidden_history(job, pass->workers, &entry);
+    } else {
+        submit(pass->workers, import_object, &entry);
+        count_versions_of(job, pass->workers, key);
+    }
     return !import_is_stopping(job->import);
 }
 
@@ -344,25 +372,52 @@ static void copy_hidden_objects(struct import_job *job, struct workers *workers)
         import->counts[COUNT_ERRORS] += !import_is_stopping(import);
 }
 
-/* Returns whether the source's bucket can be listed, and passes check_permissions(). On a terminal,
- * it also adds up the sizes. */
-static bool survey(struct import_job *job, uint64_t *bytes)
+/* --- Preparing --- */
+
+/* Returns whether the source's bucket can be listed, and passes check_permissions(). */
+static bool survey(struct import_job *job)
 {
     struct s3_listing listing = {.remote = &job->source, .bucket = job->bucket};
-    bool has_entry = advance(job, &listing);
-    bool is_shown = output_is_terminal(), is_permitted = true;
-    if (has_entry && listing.entry.is_storable) {
+    bool is_permitted = true;
+    if (s3_listing_advance(job, &listing) && listing.entry.is_storable)
         is_permitted = check_permissions(job, listing.entry.key);
-        has_entry = is_permitted;
-    }
-
-    output_transient("listing the source");
-    for (; has_entry && is_shown; has_entry = advance(job, &listing))
-        *bytes += listing.entry.size;
 
     s3_listing_free(&listing);
     job->import->has_read_source |= !listing.has_failed;
     return is_permitted && !listing.has_failed && !import_is_stopping(job->import);
+}
+
+/* Returns the size of all that may have to be copied, or 0 if no progress is shown. */
+static uint64_t add_up_sizes(struct import_job *job)
+{
+    struct s3_listing listing = {.remote = &job->source,
+                                 .bucket = job->bucket,
+                                 .versions_prefix = job->has_history ? "" : NULL};
+    uint64_t bytes = 0;
+    output_transient("listing the source");
+    while (output_is_terminal() && s3_listing_advance(job, &listing))
+        bytes += listing.entry.size;
+
+    s3_listing_free(&listing);
+    return bytes;
+}
+
+/* MinIO has no ACLs, and AWS's buckets disable them by default. */
+static bool may_have_acls(struct import_job *job)
+{
+    struct remote *source = &job->source;
+    return !source->endpoint.is_minio &&
+           !(remote_get(source, job->bucket, NULL, "ownershipControls=") &&
+             strstr(buf_text(&source->body), "BucketOwnerEnforced"));
+}
+
+static void report_unfinished_uploads(struct import_job *job)
+{
+    struct remote *source = &job->source;
+    if (remote_get(source, job->bucket, NULL, "uploads=&max-uploads=1&encoding-type=url") &&
+        strstr(buf_text(&source->body), "<Upload>"))
+        import_omit_as(job, OMITTED_DETAIL, "unfinished multipart uploads",
+                       "their clients must start them again");
 }
 
 /* Returns whether larder's bucket, which is missing, may be created. */
@@ -396,25 +451,37 @@ static bool probe_bucket(struct import_job *job)
     return true;
 }
 
-/* Creates larder's bucket if it is missing, and sets `was_empty`. */
+static bool create_bucket(struct import_job *job)
+{
+    struct import *import = job->import;
+    const struct remote_request create = {.method = "PUT", .bucket = job->bucket};
+
+    /* Any record describes a former bucket. Save the new one first, so that the next run still
+     * brings the history if this one is killed before it has closed the bucket. */
+    import->record = (struct import_record){.has_history = !import->is_current_only,
+                                            .stored = import->record.stored};
+    if (!import_save_record(job))
+        return false;
+    if (!import->is_dry_run && !remote_send(&job->larder, &create))
+        return import_fail(job, "create", "", &job->larder);
+    if (!history_close_bucket(job, true))
+        return false;
+
+    import->record.past = PAST_RECORDED;
+    return true;
+}
+
+/* Creates larder's bucket if it is missing, and sets `was_empty` and `is_closed`. */
 static bool prepare_bucket(struct import_job *job)
 {
-    struct remote *larder = &job->larder;
-    struct import_record *record = &job->import->record;
-    const struct remote_request create = {.method = "PUT", .bucket = job->bucket};
+    const struct import_record *record = &job->import->record;
     if (probe_bucket(job))
-        return true;
+        return history_close_bucket(job, job->was_empty && record->has_history &&
+                                             record->past == PAST_UNEXAMINED);
 
-    if (larder->http != 404)
-        return import_fail(job, "create", "", larder);
-    if (!check_not_deleted(job))
-        return false;
-    if (!job->import->is_dry_run && !remote_send(larder, &create))
-        return import_fail(job, "create", "", larder);
-
-    /* Any record describes a former bucket. */
-    *record = (struct import_record){.past = PAST_RECORDED, .stored = record->stored};
-    return true;
+    if (job->larder.http != 404)
+        return import_fail(job, "create", "", &job->larder);
+    return check_not_deleted(job) && create_bucket(job);
 }
 
 static void search_for_trace(struct import_job *job, struct workers *workers)
@@ -427,7 +494,7 @@ static void search_for_trace(struct import_job *job, struct workers *workers)
     bool is_unrelated = !remote_send(&job->source, &head) && job->source.http / 100 == 4;
     uint64_t remaining = is_unrelated ? TRACE_SAMPLE : UINT64_MAX;
 
-    while (remaining && !job->import->has_found_trace && advance(job, &listing)) {
+    while (remaining && !job->import->has_found_trace && s3_listing_advance(job, &listing)) {
         if (!listing.entry.is_latest)
             continue;
         submit(workers, import_check_trace, &listing.entry);
@@ -527,8 +594,8 @@ static void walk_listings(struct import_job *job, struct workers *workers, key_v
     struct s3_listing copies = {.remote = &job->larder, .bucket = job->bucket};
     const struct import_page_entry *original = &originals.entry, *copy = &copies.entry;
 
-    bool has_original = advance(job, &originals);
-    bool has_copy = advance(job, &copies);
+    bool has_original = s3_listing_advance(job, &originals);
+    bool has_copy = s3_listing_advance(job, &copies);
     while ((has_original || has_copy) && !originals.has_failed && !copies.has_failed) {
         /* This is negative if only the source lists the key, and positive if only larder does. */
         int order =
@@ -536,9 +603,9 @@ static void walk_listings(struct import_job *job, struct workers *workers, key_v
         visit(job, workers, order <= 0 ? original : NULL, order >= 0 ? copy : NULL);
 
         if (order <= 0)
-            has_original = advance(job, &originals);
+            has_original = s3_listing_advance(job, &originals);
         if (order >= 0)
-            has_copy = advance(job, &copies);
+            has_copy = s3_listing_advance(job, &copies);
     }
 
     s3_listing_free(&originals);
@@ -583,7 +650,7 @@ static void search_for_own_object(struct import_job *job, struct workers *worker
 
     struct s3_listing listing = {
         .remote = &job->larder, .bucket = job->bucket, .versions_prefix = ""};
-    while (!job->import->has_found_own_object && advance(job, &listing))
+    while (!job->import->has_found_own_object && s3_listing_advance(job, &listing))
         if (listing.entry.is_latest && listing.entry.is_marker)
             submit(workers, import_check_ownership, &listing.entry);
     s3_listing_free(&listing);
@@ -614,7 +681,7 @@ static bool lacks_history(struct import_job *job)
     struct s3_listing listing = {
         .remote = &job->larder, .bucket = job->bucket, .versions_prefix = ""};
     bool is_current = true;
-    while (is_current && advance(job, &listing))
+    while (is_current && s3_listing_advance(job, &listing))
         is_current = listing.entry.is_latest && !listing.entry.is_marker;
 
     s3_listing_free(&listing);
@@ -651,24 +718,25 @@ static void compare_contents(struct import_job *job, uint64_t own_objects)
 /* Returns the number of errors so far that a later import may not have. */
 static uint64_t count_transient_errors(const struct import *import)
 {
-    return import->counts[COUNT_ERRORS] - import->counts[COUNT_IMPOSSIBLE];
+    return import->counts[COUNT_ERRORS] - import->counts[COUNT_IMPOSSIBLE] +
+           import->counts[COUNT_UNENCRYPTABLE];
 }
 
-/* Copies the listed and the hidden objects, whose sizes add up to about `bytes`. */
-static void copy_contents(struct import_job *job, uint64_t bytes)
+/* Copies the listed and the hidden objects, and sets `is_incomplete`. */
+static void copy_contents(struct import_job *job)
 {
     struct import *import = job->import;
     uint64_t errors = count_transient_errors(import);
     if (job->source.endpoint.is_minio && !import->drives)
         job->search = key_search_new(&job->source, job->bucket);
 
-    import->progress = progress_new_bytes(job->bucket, bytes);
-    run_pass(job, copy_objects);
+    import->progress = progress_new_bytes(job->bucket, add_up_sizes(job));
+    run_pass(job, job->has_history ? copy_histories : copy_objects);
     progress_free(import->progress);
     import->progress = NULL;
     import->counts[COUNT_ERRORS] += !journal_save(import->journal);
 
-    if (job->has_versions)
+    if (job->has_versions && !job->has_history)
         run_pass(job, count_versions);
     if ((import->drives || job->search) && !import_is_stopping(import)) {
         run_pass(job, copy_hidden_objects);
@@ -676,39 +744,49 @@ static void copy_contents(struct import_job *job, uint64_t bytes)
     }
     import->may_miss_objects |= import->drives && !drives_are_enough(import->drives);
 
+    bool has_tried_all = count_transient_errors(import) == errors && !import_is_stopping(import);
+    job->is_incomplete =
+        !has_tried_all && (job->has_history || job->is_closed) && !import->is_dry_run;
+
     /* Once the journal has all of the source's objects, any other object must be a new one. */
-    bool has_seen_all = count_transient_errors(import) == errors && !import->may_miss_objects &&
-                        !import_is_stopping(import);
-    if (has_seen_all && import->record.past == PAST_UNRECORDED)
+    if (has_tried_all && !import->may_miss_objects && import->record.past == PAST_UNRECORDED)
         import->record.past = PAST_JOURNALED;
 }
 
 static void copy_bucket(struct import_job *job)
 {
     struct import *import = job->import;
-    uint64_t bytes = 0, own_objects = count_own_objects(import);
+    uint64_t own_objects = count_own_objects(import);
     job->was_empty = job->has_only_imports = false;
     job->has_checked_permissions = job->lacks_versioning = false;
+    job->has_history = job->is_incomplete = false;
     import->has_found_own_object = false;
     buf_clear(&job->settings);
     history_begin(job);
 
-    if (!survey(job, &bytes) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
+    if (!survey(job) || !import_replace_denying_policy(job) || !prepare_bucket(job) ||
         !examine_past(job))
         return;
     if (!import_prepare_rules(job) || !import_settings(job, BEFORE_OBJECTS) ||
-        !import_check_versioning(job))
+        !import_check_versioning(job) || !history_choose(job))
         return;
 
     /* Without a record, the next import would take this one's objects for an earlier release's. */
     if (!import_save_record(job))
         return;
 
-    copy_contents(job, bytes);
+    job->may_have_acls = may_have_acls(job);
+    copy_contents(job);
     compare_contents(job, own_objects);
 
     history_end(job);
-    (void)import_settings(job, AFTER_OBJECTS);
+    report_unfinished_uploads(job);
+
+    /* With --current-only, a setting that larder refuses does not keep the bucket closed. */
+    bool has_settings = import_settings(job, AFTER_OBJECTS);
+    if (!job->is_incomplete && !import_is_stopping(import) &&
+        (has_settings || import->is_current_only))
+        (void)history_open_bucket(job);
     buf_addf(&import->buckets, "  /%s/%s\n", job->bucket, buf_text(&job->settings));
     output_transient("");
 }
@@ -726,7 +804,10 @@ void import_bucket(struct import_job *job, const char *bucket)
         return;
     }
 
+    job->is_closed = false;
     copy_bucket(job);
+    if (job->is_closed && !import->is_dry_run)
+        buf_addf(&import->closed_buckets, " /%s/", bucket);
     (void)import_save_record(job);
 
     journal_free(import->journal);

@@ -16,7 +16,6 @@
 #include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/meta.h"
-#include "common/format/objects/modified_time.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/objects/tags.h"
 #include "common/format/xml.h"
@@ -24,9 +23,10 @@
 #include "common/http/conditions.h"
 #include "common/protocol/ciphertext.h"
 #include "common/protocol/import_claim.h"
-#include "tools/larder/import/remote.h"
+#include "tools/larder/import/kept_upload.h"
 
-#define LOCK "x-amz-object-lock-"
+#define LOCK     "x-amz-object-lock-"
+#define CHECKSUM "x-amz-checksum-"
 
 enum { DIGEST_LENGTH = IMPORT_STAMP_LENGTH / 2 };
 
@@ -37,7 +37,9 @@ const char *const property_queries[PROPERTIES] = {
 
 static void collect_header(void *arg, const char *name, const char *value)
 {
-    struct buf *lines = arg;
+    struct description *object = arg;
+    struct buf *lines = &object->headers;
+    object->has_checksum |= !strncasecmp(name, CHECKSUM, strlen(CHECKSUM));
     if (!stored_headers_accepts(name) || stored_headers_is_internal(name) ||
         (!*value && !stored_headers_is_user_metadata(name)))
         return;
@@ -71,14 +73,19 @@ bool description_read_lock(struct description *object, struct remote *remote)
     return true;
 }
 
-bool property_is_readable(struct remote *remote, const char *bucket, const char *key,
-                          enum property property, const char *version)
+static bool fetch_property(struct remote *remote, struct object_name name, enum property property)
 {
-    char query[3 * VERSION_SIZE + 32];
-    (void)snprintf(query, sizeof query, "%s%s%s", property_queries[property], *version ? "&" : "",
-                   version);
+    const struct remote_request request = {.method = "GET",
+                                           .bucket = name.bucket,
+                                           .key = name.key,
+                                           .version = name.version,
+                                           .query = property_queries[property]};
+    return remote_send(remote, &request);
+}
 
-    if (remote_get(remote, bucket, key, query))
+bool property_is_readable(struct remote *remote, struct object_name name, enum property property)
+{
+    if (fetch_property(remote, name, property))
         return true;
     if (remote->http == 403)
         return remote_reject(remote, "its access key may not read the object's tags or lock. Use "
@@ -97,21 +104,21 @@ bool description_is_locked(const struct description *object)
 static bool read_headers(struct description *object, struct remote *remote)
 {
     const char *type = remote_header(remote, "Content-Type");
-    const char *encryption = remote_header(remote, "x-amz-server-side-encryption");
+    const char *encryption = remote_header(remote, ENCRYPTION_HEADER);
     const char *storage = remote_header(remote, "x-amz-storage-class");
 
     object->exists = true;
-    object->has_version_id = *remote_header(remote, "x-amz-version-id") != '\0';
+    (void)snprintf(object->version_id, sizeof object->version_id, "%s",
+                   remote_header(remote, "x-amz-version-id"));
     etag_unquote(object->etag, remote_header(remote, "ETag"));
     (void)snprintf(object->modified, sizeof object->modified, "%s",
                    remote_header(remote, "Last-Modified"));
     time_t modified;
     if (date_parse(object->modified, &modified) && modified > 0)
         object->modified_ms = (uint64_t)modified * 1000;
-    object->has_kept_time = *remote_header(remote, STORED_MODIFIED) != '\0';
 
     buf_addf(&object->headers, "content-type: %s\n", *type ? type : META_TYPE_DEFAULT);
-    http_fetch_each_header(remote->fetcher, collect_header, &object->headers);
+    http_fetch_each_header(remote->fetcher, collect_header, object);
 
     object->is_encrypted = *encryption != '\0';
     object->has_opaque_etag =
@@ -160,11 +167,10 @@ static bool may_have_tags(const struct remote *remote, bool was_get)
  * Reads the object's tags. A definite refusal means that there are none, unless the last response
  * has counted some.
  */
-static bool fetch_tags(struct description *object, struct remote *remote, const char *bucket,
-                       const char *key)
+static bool fetch_tags(struct description *object, struct remote *remote, struct object_name name)
 {
     bool is_counted = *remote_header(remote, "x-amz-tagging-count") != '\0';
-    if (remote_get(remote, bucket, key, "tagging="))
+    if (fetch_property(remote, name, OF_TAGS))
         return read_tags(object, remote);
     return !is_counted && remote->http && !remote_failed_temporarily(remote);
 }
@@ -188,20 +194,28 @@ static bool reject_encrypted(struct description *object, struct remote *remote)
         "the object is encrypted with a client's key (SSE-C). Use an S3 client that has that key");
 }
 
-bool description_fetch(struct description *object, struct remote *remote, const char *bucket,
-                       const char *key, struct buf *body)
+uint64_t description_origin(const struct remote *remote)
 {
-    const struct remote_request request = {
-        .method = body ? "GET" : "HEAD",
-        .bucket = bucket,
-        .key = key,
-        .headers = remote->endpoint.is_source ? NULL : IMPORT_HEADER ": true\n"};
-    object->origin = crc64nvme_update(0, remote->endpoint.url, strlen(remote->endpoint.url));
+    return crc64nvme_update(0, remote->endpoint.url, strlen(remote->endpoint.url));
+}
+
+bool description_fetch(struct description *object, struct remote *remote, struct object_name name,
+                       struct buf *body)
+{
+    const struct remote_request request = {.method = body ? "GET" : "HEAD",
+                                           .bucket = name.bucket,
+                                           .key = name.key,
+                                           .version = name.version,
+                                           .headers = remote->endpoint.is_source
+                                                          ? CHECKSUM "mode: ENABLED\n"
+                                                          : IMPORT_HEADER ": true\n"};
+    object->origin = description_origin(remote);
 
     bool exists = remote_send(remote, &request);
     const char *stamp = remote_header(remote, IMPORT_STAMP);
     if (strlen(stamp) == IMPORT_STAMP_LENGTH)
         memcpy(object->stamp, stamp, sizeof object->stamp);
+    object->has_kept_time = kept_upload_has_time(remote);
 
     if (remote->http == 400) {
         if (demands_key(remote, request))
@@ -210,6 +224,9 @@ bool description_fetch(struct description *object, struct remote *remote, const 
     }
     if (!exists) {
         object->has_delete_marker = !strcmp(remote_header(remote, "x-amz-delete-marker"), "true");
+        if (remote->http == 405 && name.version) /* The version is a delete marker. */
+            return true;
+
         /* Accept MinIO's 404 only if it has a request ID, because a proxy may respond with 404
          * while the store behind it is down. */
         return remote->http == 404 &&
@@ -230,7 +247,7 @@ bool description_fetch(struct description *object, struct remote *remote, const 
     if (!read_headers(object, remote))
         return false;
     if (may_have_tags(remote, body != NULL))
-        return fetch_tags(object, remote, bucket, key);
+        return fetch_tags(object, remote, name);
     return true;
 }
 
@@ -337,8 +354,11 @@ void description_add_headers(struct buf *lines, const struct description *origin
         of_copy += digest_lines(in_force(original, i));
     }
 
+    if (original->is_encrypted)
+        buf_adds(lines, ENCRYPTION_HEADER ": AES256\n");
+
     write_stamp(stamp, digest_all(original), of_copy);
-    buf_addf(lines, IMPORT_HEADER ": %s %" PRIu64, stamp, original->modified_ms);
+    kept_upload_claim(lines, stamp, original->modified_ms);
     if (part_ends)
         import_claim_add_parts(lines, original->etag, part_ends);
     buf_addc(lines, '\n');

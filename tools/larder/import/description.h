@@ -7,6 +7,8 @@
 #include "common/format/objects/properties.h"
 #include "tools/larder/import/page.h"
 
+#define ENCRYPTION_HEADER "x-amz-server-side-encryption"
+
 struct remote;
 
 enum property { OF_RETENTION, OF_HOLD, OF_TAGS, PROPERTIES };
@@ -15,7 +17,7 @@ extern const char *const property_queries[PROPERTIES];
 
 struct description {
     bool exists, has_delete_marker;
-    bool has_version_id; /* Its bucket has versioning, so the key may have had newer versions. */
+    char version_id[VERSION_SIZE]; /* It is "" unless the bucket has versioning. */
     uint64_t size;
     uint64_t origin; /* A digest of the URL of the store that was asked. */
     char etag[ETAG_SIZE], modified[64];
@@ -25,17 +27,25 @@ struct description {
     struct buf values[PROPERTIES]; /* The properties in the form in which larder stores them. */
     struct retention retention;
     bool is_retention_over;
-    bool is_encrypted;
+    bool is_encrypted, has_checksum;
     bool needs_key;       /* The description has failed because of SSE-C. */
     bool has_opaque_etag; /* Because of encryption, the ETag says nothing about the bytes. */
     bool has_extras; /* It has a storage class, a redirect, or metadata that HTTP cannot carry. */
     char stamp[IMPORT_STAMP_LENGTH + 1]; /* Empty unless an import has stored the object. */
 };
 
+/* Names an object. `version` is NULL for the current one. */
+struct object_name {
+    const char *bucket, *key, *version;
+};
+
+/* Returns the `origin` of the store's objects. */
+uint64_t description_origin(const struct remote *remote);
+
 /* Fills a zeroed description. If `body` is not NULL, it receives the object's bytes. A missing
  * object is no failure. After a failure, the remote has the reason. */
 [[nodiscard]] bool description_fetch(struct description *object, struct remote *remote,
-                                     const char *bucket, const char *key, struct buf *body);
+                                     struct object_name name, struct buf *body);
 void description_free(struct description *object);
 
 /* Adds the milliseconds, which only a listing has, unless the object has changed since then. */
@@ -44,9 +54,9 @@ void description_refine_time(struct description *object, const struct import_pag
 /* Fills a zeroed description with only the lock in the remote's last response. */
 [[nodiscard]] bool description_read_lock(struct description *object, struct remote *remote);
 /* A store silently omits a property that the access key may not read. This asks for the property,
- * and returns whether it can be read. `version` is "", or the parameter versionId. */
-[[nodiscard]] bool property_is_readable(struct remote *remote, const char *bucket, const char *key,
-                                        enum property property, const char *version);
+ * and returns whether it can be read. */
+[[nodiscard]] bool property_is_readable(struct remote *remote, struct object_name name,
+                                        enum property property);
 [[nodiscard]] bool description_is_locked(const struct description *object);
 
 /* Compares everything except the bytes, the ETags and retentions that are over. */
@@ -58,7 +68,8 @@ void description_refine_time(struct description *object, const struct import_pag
 
 /* Appends the headers of the PUT that imports the object. They include a stamp of two digests: one
  * of the original, and one of its origin and of the tags and lock that the copy gets. They also
- * claim its time and, unless `part_ends` is NULL, its ETag (import_claim.h). */
+ * claim its time and, unless `part_ends` is NULL, its ETag (import_claim.h), and ask for encryption
+ * if the original has it. */
 void description_add_headers(struct buf *lines, const struct description *original,
                              const uint64_t *part_ends);
 /* Returns whether the stamp or the ETag shows that the two have the same bytes. */

@@ -1,9 +1,10 @@
-/* Counts the older versions, delete markers and locks that stay at the source; see history.h. */
+/* Closes and opens a bucket that gets a history, and counts the older versions, delete markers and
+ * locks of a bucket that does not. key_history.c copies the versions themselves. */
 #include "tools/larder/import/history.h"
 
 #include <inttypes.h>
 
-#include "common/format/network/url.h"
+#include "common/protocol/import_history.h"
 #include "tools/larder/import/description.h"
 
 /* Returns false only if the source says that the bucket lacks the setting. */
@@ -24,8 +25,67 @@ void history_begin(struct import_job *job)
     job->left = (struct left_behind){.locked_before = job->import->counts[COUNT_LOCKED]};
 }
 
+/* --- A bucket with a history --- */
+
+bool history_close_bucket(struct import_job *job, bool is_new)
+{
+    struct import *import = job->import;
+    struct remote *larder = &job->larder;
+    bool wants_history = is_new && job->has_versions && !import->is_current_only;
+    if (is_new && import->is_dry_run) {
+        job->is_closed = wants_history;
+        return true;
+    }
+
+    if (remote_get(larder, job->bucket, NULL, "policy=")) {
+        /* The policy outlasts the record if the bucket returns from a backup. */
+        job->is_closed = import_policy_closes(buf_text(&larder->body));
+        import->record.has_history |= job->is_closed;
+        return true;
+    }
+    if (!remote_lacks_setting(larder))
+        return import_fail(job, "read larder's policy of", "", larder);
+    if (!wants_history)
+        return true;
+
+    SCOPED_BUF policy = {};
+    buf_adds(&policy, IMPORT_CLOSING_POLICY);
+    const struct remote_request request = {
+        .method = "PUT", .bucket = job->bucket, .query = "policy=", .body = &policy};
+    job->is_closed = remote_send(larder, &request);
+    return job->is_closed || import_fail(job, "close", "", larder);
+}
+
+bool history_choose(struct import_job *job)
+{
+    struct import *import = job->import;
+    job->has_history = import->record.has_history && job->has_versions && !import->is_current_only;
+    if (!job->has_history || import->is_dry_run)
+        return true;
+
+    /* Without versioning, each version would replace the previous one. */
+    if (!remote_get(&job->larder, job->bucket, NULL, "versioning="))
+        return import_fail(job, "read larder's versioning of", "", &job->larder);
+    job->has_history = strstr(buf_text(&job->larder.body), "<Status>") != NULL;
+    return true;
+}
+
+bool history_open_bucket(struct import_job *job)
+{
+    const struct remote_request request = {
+        .method = "DELETE", .bucket = job->bucket, .query = "policy="};
+    if (job->is_closed && !job->import->is_dry_run && !remote_send(&job->larder, &request))
+        return import_fail(job, "open", "", &job->larder);
+
+    job->is_closed = false;
+    return true;
+}
+
+/* --- What stays behind --- */
+
 bool history_count(struct import_job *job, const struct import_page_entry *entry)
 {
+    job->left.has_ids |= strcmp(entry->version, "null") != 0;
     job->left.markers += entry->is_marker;
     if (entry->is_marker || entry->is_latest)
         return false;
@@ -39,10 +99,9 @@ void history_check_lock(struct import_job *job, const struct import_page_entry *
 {
     struct remote *source = &job->source;
     struct description version = {};
-    SCOPED_BUF query = {};
-    url_put_text(&query, "versionId", entry->version);
+    const struct object_name name = {job->bucket, entry->key, entry->version};
     const struct remote_request request = {
-        .method = "HEAD", .bucket = job->bucket, .key = entry->key, .query = buf_text(&query) + 1};
+        .method = "HEAD", .bucket = job->bucket, .key = entry->key, .version = entry->version};
 
     bool is_read = entry->is_storable;
     if (is_read)
@@ -53,7 +112,7 @@ void history_check_lock(struct import_job *job, const struct import_page_entry *
     /* The source silently omits a lock that the access key may not read, so ask for it. */
     for (enum property i = OF_RETENTION; i <= OF_HOLD; i++)
         if (is_read && !description_is_locked(&version) && !version.properties[i].len)
-            is_read = property_is_readable(source, job->bucket, entry->key, i, request.query);
+            is_read = property_is_readable(source, name, i);
 
     /* A version whose lock cannot be read counts as locked, unless the version no longer exists. */
     bool is_gone = entry->is_storable && source->http == 404;
@@ -72,8 +131,18 @@ void history_fail(struct import_job *job)
         return;
     }
 
-    import_omit(job, "any older versions, which could not be counted", job->source.why);
+    import_omit_as(job, OMITTED_DATA, "any older versions, which could not be counted",
+                   job->source.why);
     job->import->counts[COUNT_UNLISTED_VAULTS] += job->has_locks;
+}
+
+static const char *why_left_behind(const struct import_job *job)
+{
+    if (job->import->is_current_only)
+        return NULL;
+    if (job->import->record.has_history)
+        return "larder's bucket has no versioning";
+    return "a bucket gets them only if an import has created it, without --current-only";
 }
 
 void history_end(struct import_job *job)
@@ -94,13 +163,18 @@ void history_end(struct import_job *job)
         buf_addf(&text, "%s%" PRIu64 " delete marker%s", text.len ? ", and " : "", left->markers,
                  left->markers == 1 ? "" : "s");
     if (text.len)
-        import_omit(job, buf_text(&text), NULL);
+        import_omit_as(job, OMITTED_DATA, buf_text(&text), why_left_behind(job));
 
     if (left->hidden_keys) {
         buf_clear(&text);
         buf_addf(&text, "any older versions of %" PRIu64 " hidden key%s", left->hidden_keys,
                  left->hidden_keys == 1 ? "" : "s");
-        import_omit(job, buf_text(&text), "MinIO cannot list them");
+        import_omit_as(job, OMITTED_DATA, buf_text(&text), "MinIO cannot list them");
         job->import->counts[COUNT_UNLISTED_VAULTS] += job->has_locks;
     }
+
+    if (left->has_ids && !job->import->ids)
+        import_omit_as(job, OMITTED_DETAIL, "the version IDs",
+                       "programs that have noted them, such as DVC and Quilt, need the table from "
+                       "--version-ids");
 }

@@ -16,6 +16,12 @@ uint64_t import_digest_to_announce(const struct import *import,
                                    const struct import_page_entry *entry);
 /* Copies an object of the source, unless larder has it already or has changed its own. */
 void import_object(struct import_job *job, const struct import_page_entry *entry);
+/* Does the same for the newest entry of a list of versions, and ignores any newer one. `place` is
+ * the line of IMPORT_AFTER_HEADER for an upload. */
+void import_current_version(struct import_job *job, const struct import_page_entry *entry,
+                            const char *place);
+/* Deletes larder's current object if it is an unchanged import, and the source has none. */
+void import_remove_copy(struct import_job *job, const struct import_page_entry *entry);
 /* These two functions examine a key on which the listings disagree. The first takes an entry of the
  * source's listing, and the second an entry that only larder's listing has. */
 void import_check_original(struct import_job *job, const struct import_page_entry *entry);

@@ -12,13 +12,16 @@
 
 /* The positions in the list. The serial number rises each time that the record is saved. Each
  * setting has two numbers. */
-enum { AT_SERIAL, AT_PAST, AT_OWN_OBJECTS, AT_SETTINGS };
+enum { AT_SERIAL, AT_PAST, AT_OWN_OBJECTS, AT_SETTINGS, AT_HISTORY = 25 };
+
+static_assert(AT_SETTINGS + 2 * RECORD_SETTINGS == AT_HISTORY, "a new setting needs a later place");
 
 static void decode(struct import_record *record)
 {
     const uint64_t *numbers = record->stored.numbers;
     record->past = (enum record_past)numbers[AT_PAST];
     record->has_own_objects = numbers[AT_OWN_OBJECTS];
+    record->has_history = numbers[AT_HISTORY];
 
     for (size_t i = 0; i < RECORD_SETTINGS; i++) {
         record->settings[i].source = numbers[AT_SETTINGS + 2 * i];
@@ -37,6 +40,7 @@ static struct number_list encode(const struct import_record *record)
         list.numbers[list.count++] = record->settings[i].source;
         list.numbers[list.count++] = record->settings[i].larder;
     }
+    list.numbers[list.count++] = record->has_history;
     return list;
 }
 

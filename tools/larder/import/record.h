@@ -23,7 +23,7 @@ enum record_past {
     PAST_JOURNALED   /* The same, but the journal now has every object that it may have copied. */
 };
 
-/* These numbers are stored too, so a new setting goes at the end. */
+/* These numbers are stored too. */
 enum record_setting {
     RECORD_VERSIONING,
     RECORD_OBJECT_LOCK,
@@ -48,6 +48,7 @@ struct record_digests {
 struct import_record {
     enum record_past past;
     bool has_own_objects; /* An import has found objects that were written in larder. */
+    bool has_history;     /* An import has created the bucket, without --current-only. */
     struct record_digests settings[RECORD_SETTINGS];
     struct number_list stored; /* The form in which it was loaded or last saved. */
 };

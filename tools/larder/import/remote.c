@@ -103,6 +103,10 @@ static void add_url(struct buf *url, const struct endpoint *endpoint,
     }
     if (request->query)
         buf_addf(url, "?%s", request->query);
+    if (request->version) {
+        buf_adds(url, request->query ? "&versionId=" : "?versionId=");
+        key_encode(url, request->version, strlen(request->version));
+    }
 }
 
 static void add_headers(struct buf *lines, const struct endpoint *endpoint,

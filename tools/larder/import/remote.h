@@ -35,6 +35,7 @@ struct remote {
 struct remote_request {
     const char *method;
     const char *bucket, *key; /* Neither is encoded, and each may be NULL. */
+    const char *version;      /* The ID of the key's version, or NULL. */
     const char *query;
     const char *headers; /* Lines that each end with '\n', or NULL. */
     const struct buf *body;

@@ -13,6 +13,7 @@
 #include "common/base/lock.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
+#include "common/protocol/import_history.h"
 #include "tools/larder/import/bucket.h"
 #include "tools/larder/import/digest.h"
 #include "tools/larder/import/expiry.h"
@@ -44,9 +45,6 @@ static void adapt_versioning(struct import_job *job, const struct xml *root, str
     if (!xml_child(root, "Status"))
         return;
 
-    import_omit(
-        job, "the version IDs",
-        "programs that have noted them, such as DVC and Quilt, will not find those versions");
     if (xml_child(root, "ExcludedPrefixes") || xml_has_text(root, "ExcludeFolders", "true"))
         import_omit(job, "the exclusions from versioning", NULL);
     if (xml_has_text(root, "MfaDelete", "Enabled"))
@@ -85,6 +83,24 @@ static void adapt_notification(struct import_job *job, const struct xml *root, s
         buf_truncate(out, 0);
     if (has_reads)
         import_omit(job, "notifications about reads", NULL);
+}
+
+/* larder has no KMS, so it encrypts with its own key whatever the source's default was. */
+static void adapt_encryption(struct import_job *, const struct xml *root, struct buf *out)
+{
+    const struct xml *rule = xml_child(root, "Rule");
+    const struct xml *method = xml_child(rule, "ApplyServerSideEncryptionByDefault");
+    const char *algorithm = xml_text(method, "SSEAlgorithm");
+    if (!algorithm || !strcmp(algorithm, "AES256")) {
+        xml_add_element(out, root);
+        return;
+    }
+
+    buf_addf(out, "<%s><Rule><%s><SSEAlgorithm>AES256</SSEAlgorithm></%s>", root->name,
+             method->name, method->name);
+    if (xml_child(rule, "BlockedEncryptionTypes"))
+        xml_add_element(out, xml_child(rule, "BlockedEncryptionTypes"));
+    buf_addf(out, "</Rule></%s>", root->name);
 }
 
 /* Keeps the ACL only if it has more than the owner's grant, which every bucket has. The other
@@ -158,7 +174,7 @@ static const struct setting settings[] = {
     [RECORD_TAGS] = {"tagging=", "the bucket tags", "Tagging", PLAIN, NULL},
     [RECORD_CORS] = {"cors=", "the CORS rules", "CORSConfiguration", PLAIN, NULL},
     [RECORD_ENCRYPTION] = {"encryption=", "default encryption", "ServerSideEncryptionConfiguration",
-                           PLAIN, NULL},
+                           PLAIN, adapt_encryption},
     [RECORD_NOTIFICATIONS] = {"notification=", "the notification rules",
                               "NotificationConfiguration", PLAIN, adapt_notification},
     [RECORD_OWNERSHIP] = {"ownershipControls=", "the ownership controls", "OwnershipControls",
@@ -204,6 +220,8 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
         return fetch_minio_quota(job, out);
     if (!remote_get(remote, job->bucket, NULL, setting->query))
         return remote_lacks_setting(remote);
+    if (import_policy_closes(buf_text(&remote->body)))
+        return true;
 
     if (xml_parse(&root, buf_text(&remote->body), remote->body.len)) {
         buf_adds(out, buf_text(&remote->body));
@@ -356,6 +374,13 @@ static void note(struct import_job *job, const struct setting *setting)
         buf_addf(&job->settings, "%s%s", job->settings.len ? ", " : " with ", name);
 }
 
+/* Returns whether all objects in larder's bucket come from its first import, which may have been
+ * resumed. */
+static bool is_first_import(const struct import_job *job)
+{
+    return job->was_empty || (job->is_closed && !job->import->record.has_own_objects);
+}
+
 /* Fills an empty `safe` with as much of `wanted` as can expose or delete no further object, and
  * sets *is_complete if that is all of it. */
 static bool find_safe_part(const struct setting *setting, const struct buf *wanted,
@@ -374,7 +399,7 @@ bool import_spare_own_objects(struct import_job *job, enum record_setting place,
 {
     struct import *import = job->import;
     const struct setting *setting = &settings[place];
-    if (setting->treatment != GUARDED || job->was_empty || import->overwrites_settings)
+    if (setting->treatment != GUARDED || is_first_import(job) || import->overwrites_settings)
         return true;
 
     SCOPED_BUF safe = {};
@@ -412,13 +437,22 @@ static const char *why_withheld(const struct import_job *job, const struct setti
     const struct import *import = job->import;
     bool deletes = setting->adapt == adapt_lifecycle;
     bool is_harmless = deletes ? job->has_nothing_to_lose : job->has_only_imports;
-    if (setting->treatment != GUARDED || job->was_empty || is_harmless || import->replaces_settings)
+    if (setting->treatment != GUARDED || is_first_import(job) || is_harmless ||
+        import->replaces_settings)
         return NULL;
 
     if (import->record.has_own_objects)
         return "larder's bucket already had objects of its own, which this could expose or delete; "
                "use --overwrite-settings";
     return "larder's bucket already had objects; use --replace-settings";
+}
+
+/* Returns whether the document is a default encryption that the store would refuse. */
+static bool is_beyond_store(const struct import *import, const struct setting *setting,
+                            const struct buf *wanted)
+{
+    return setting->adapt == adapt_encryption && strstr(buf_text(wanted), "SSEAlgorithm") &&
+           (import->encryption == ENCRYPTION_IGNORED || import->encryption == ENCRYPTION_REFUSED);
 }
 
 /*
@@ -443,6 +477,11 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
         import_omit(job, setting->title, why);
         return true;
     }
+    if (is_beyond_store(job->import, setting, wanted)) {
+        import_omit_as(job, OMITTED_DATA, setting->title,
+                       "this store cannot encrypt; see larder-encryption(7)");
+        return true;
+    }
     if (job->import->is_dry_run) {
         say("would set %s of /%s/\n", setting->title, job->bucket);
         return true;
@@ -451,6 +490,8 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
     if (!remote_send(&job->larder, &request))
         return setting->root ? report(job, setting, &job->larder)
                              : report_refused_policy(job, setting, wanted, present);
+    if (!setting->root)
+        job->is_closed = false;
     remember_change(job, setting, wanted);
     note(job, setting);
     return true;
@@ -501,11 +542,13 @@ static bool withdraw(struct import_job *job, const struct setting *setting)
     return true;
 }
 
-static enum import_phase phase_of(const struct setting *setting, const struct buf *document)
+static enum import_phase phase_of(const struct import_job *job, const struct setting *setting,
+                                  const struct buf *document)
 {
     /* Lifecycle rules could expire old objects before the listings have been compared. */
     bool is_late = setting->treatment == LATE || setting->adapt == adapt_lifecycle;
-    return is_late || denies(setting, document) ? AFTER_OBJECTS : BEFORE_OBJECTS;
+    bool opens_bucket = !setting->root && job->is_closed;
+    return is_late || opens_bucket || denies(setting, document) ? AFTER_OBJECTS : BEFORE_OBJECTS;
 }
 
 static bool copy_setting(struct import_job *job, const struct setting *setting,
@@ -515,14 +558,19 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
 
     /* The phase of an XML setting is known in advance, but that of the policy depends on its
      * text. */
-    if (setting->root && phase_of(setting, &wanted) != phase)
+    if (setting->root && phase_of(job, setting, &wanted) != phase)
+        return true;
+
+    /* The lifecycle rules, and the policy that opens the bucket, wait for the whole history. */
+    bool needs_history = setting->root ? setting->adapt == adapt_lifecycle : job->is_closed;
+    if (needs_history && job->is_incomplete)
         return true;
 
     bool is_read = fetch(job, &job->source, setting, &wanted);
 
     /* larder's setting is withdrawn only if the source is known to have none. */
     bool is_known = wanted.len || is_supported(&job->source, setting);
-    if (phase_of(setting, &wanted) != phase && (is_read || job->source.http == 403))
+    if (phase_of(job, setting, &wanted) != phase && (is_read || job->source.http == 403))
         return true; /* The policy belongs to the other phase. */
     if (!is_read)
         return report(job, setting, &job->source);
@@ -743,6 +791,8 @@ bool import_fetch_policy(struct import_job *job, struct remote *remote, struct b
     if (out->len || xml_has_text(remote->error, "Code", "NoSuchBucketPolicy"))
         return true;
 
+    if (import_policy_closes(buf_text(&remote->body)))
+        return remote_reject(remote, "the bucket is closed until its import is complete");
     if (remote->http / 100 == 2)
         return remote_reject(remote, "its response is not a policy");
     return false;

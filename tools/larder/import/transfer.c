@@ -8,19 +8,17 @@
 #include "tools/larder/import/transfer.h"
 
 #include <assert.h>
-#include <endian.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 
 #include "common/base/alloc.h"
-#include "common/base/hashes/crc.h"
 #include "common/base/hashes/md5.h"
 #include "common/base/text.h"
 #include "common/format/xml.h"
+#include "tools/larder/import/kept_upload.h"
 
-#define TRAILER "x-amz-checksum-crc32c"
 #define MISMATCH                                                                                   \
     "the object's bytes do not match its ETag. If the object is intact, but this store's ETags "   \
     "are not MD5s, use --ignore-etags"
@@ -32,10 +30,8 @@ struct transfer {
     struct remote *source;
     bool has_source_failed;
     uint64_t offset;    /* The number of bytes that have been fetched. */
-    const char *unsent; /* The bytes that the PUT takes next: a piece, or `framing`. */
+    const char *unsent; /* The bytes that the PUT takes next. */
     size_t unsent_len;
-    uint32_t crc;     /* The CRC32C of the bytes so far, for the trailer. */
-    char framing[64]; /* The aws-chunked text before or after the object's bytes. */
     /* `part_ends` has the offset at which each part ends. It is NULL if the parts are not known. */
     uint64_t *part_ends, parts, part;
     bool verifies_parts; /* The parts are known, and the ETag can be computed from them. */
@@ -65,8 +61,11 @@ static bool measure_parts(struct transfer *transfer)
 {
     const struct transfer_order *order = transfer->order;
     char query[32];
-    const struct remote_request request = {
-        .method = "HEAD", .bucket = order->job->bucket, .key = order->key, .query = query};
+    const struct remote_request request = {.method = "HEAD",
+                                           .bucket = order->job->bucket,
+                                           .key = order->key,
+                                           .version = order->version,
+                                           .query = query};
 
     uint64_t end = 0, size;
     for (uint64_t i = 0; i + 1 < transfer->parts; i++) {
@@ -158,8 +157,11 @@ static bool fetch_range(struct transfer *transfer, uint64_t len)
     (void)snprintf(headers, sizeof headers,
                    "If-Match: \"%s\"\nRange: bytes=%" PRIu64 "-%" PRIu64 "\n",
                    order->original->etag, transfer->offset, transfer->offset + len - 1);
-    const struct remote_request request = {
-        .method = "GET", .bucket = order->job->bucket, .key = order->key, .headers = headers};
+    const struct remote_request request = {.method = "GET",
+                                           .bucket = order->job->bucket,
+                                           .key = order->key,
+                                           .version = order->version,
+                                           .headers = headers};
     return remote_send(transfer->source, &request);
 }
 
@@ -208,38 +210,17 @@ struct remote *transfer_compare(const struct transfer_order *order, const char *
     return ok ? NULL : transfer.source;
 }
 
-/* --- Writing. A streamed object is a single chunk of aws-chunked. --- */
-
-static size_t frame_start(struct transfer *transfer)
-{
-    transfer->unsent = transfer->framing;
-    return (size_t)snprintf(transfer->framing, sizeof transfer->framing, "%" PRIx64 "\r\n",
-                            transfer->order->original->size);
-}
-
-static size_t frame_end(struct transfer *transfer)
-{
-    uint32_t crc = htobe32(transfer->crc);
-    char text[BASE64_LENGTH(sizeof crc) + 1] = "";
-    (void)base64_encode(text, &crc, sizeof crc);
-    transfer->unsent = transfer->framing;
-    return (size_t)snprintf(transfer->framing, sizeof transfer->framing,
-                            "\r\n0\r\n" TRAILER ":%s\r\n\r\n", text);
-}
+/* --- Writing --- */
 
 /* Supplies the next bytes of the PUT. Fetching them blocks the PUT's event loop, which is harmless
  * because that loop serves nothing else, and the source has its own. */
 static size_t supply(void *arg, char *to, size_t max)
 {
     struct transfer *transfer = arg;
-    if (!transfer->unsent_len && transfer->offset == transfer->order->original->size) {
-        transfer->unsent_len = frame_end(transfer);
-    } else if (!transfer->unsent_len) {
+    if (!transfer->unsent_len)
         transfer->has_source_failed = !fetch_piece(transfer);
-        if (transfer->has_source_failed)
-            return HTTP_READ_ABORT;
-        transfer->crc = crc32c_update(transfer->crc, transfer->unsent, transfer->unsent_len);
-    }
+    if (transfer->has_source_failed)
+        return HTTP_READ_ABORT;
 
     size_t len = transfer->unsent_len < max ? transfer->unsent_len : max;
     memcpy(to, transfer->unsent, len);
@@ -252,8 +233,6 @@ static bool put(struct transfer *transfer, const char *conditions)
 {
     const struct transfer_order *order = transfer->order;
     struct import_job *job = order->job;
-    uint64_t size = order->original->size;
-    struct remote_request request = {.method = "PUT", .bucket = job->bucket, .key = order->key};
 
     SCOPED_BUF lines = {};
     buf_adds(&lines, conditions);
@@ -261,21 +240,14 @@ static bool put(struct transfer *transfer, const char *conditions)
     if (transfer_knows_md5(order))
         buf_addf(&lines, "Content-MD5: %s\n", order->original->etag);
 
-    if (order->has_bytes && transfer_knows_md5(order)) {
-        request.body = &job->bytes;
-    } else if (size) {
-        buf_addf(&lines, "x-amz-trailer: " TRAILER "\nx-amz-decoded-content-length: %" PRIu64 "\n",
-                 size);
-        /* This call of frame_end() only measures the end. supply() writes it with the real CRC. */
-        size_t end_len = frame_end(transfer);
-        transfer->unsent_len = frame_start(transfer);
-        request.length = transfer->unsent_len + size + end_len;
-        request.read = supply;
-        request.arg = transfer;
-    }
-
-    request.headers = lines.data;
-    bool ok = remote_send(&job->larder, &request);
+    const struct kept_upload upload = {.bucket = job->bucket,
+                                       .key = order->key,
+                                       .headers = lines.data,
+                                       .size = order->original->size,
+                                       .read = supply,
+                                       .arg = transfer,
+                                       .adds_crc = !order->has_bytes || !transfer_knows_md5(order)};
+    bool ok = kept_upload_put(&job->larder, &upload);
     if (xml_has_text(job->larder.error, "Code", "BadDigest"))
         return remote_reject(&job->larder, MISMATCH);
     return ok;

@@ -10,6 +10,7 @@ enum { TRANSFER_PIECE = 4 * 1024 * 1024 };
 struct transfer_order {
     struct import_job *job;
     const char *key;
+    const char *version; /* The original's ID, or NULL for the current object. */
     const struct description *original;
     bool has_bytes; /* job->bytes holds the whole object. */
 };

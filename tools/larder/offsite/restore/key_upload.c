@@ -225,7 +225,12 @@ static enum attempt restore_object(struct key_job *job, const struct line *line)
 static enum attempt add_marker(const struct key_job *job, const struct line *line,
                                enum restore_result result)
 {
-    enum attempt attempt = uploader_add_marker(job->uploader, &job->lines->key);
+    SCOPED_BUF headers = {};
+    uint64_t kept_ms = 0;
+    if (line->version.marker && version_entry_headers(&line->version, &headers))
+        kept_ms = version_client_time_ms(&line->version, buf_text(&headers));
+
+    enum attempt attempt = uploader_add_marker(job->uploader, &job->lines->key, kept_ms);
     if (attempt == ATTEMPT_DONE)
         note(job, result, line);
     return report(job, line, attempt);

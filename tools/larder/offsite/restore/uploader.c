@@ -6,13 +6,13 @@
 
 #include "common/access/signature.h"
 #include "common/base/text.h"
-#include "common/format/objects/import_stamp.h"
 #include "common/format/objects/modified_time.h"
 #include "common/format/xml.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/import_claim.h"
+#include "tools/larder/import/kept_upload.h"
 #include "tools/larder/offsite/restore/plan.h"
 #include "tools/larder/terminal/interrupt.h"
 
@@ -65,16 +65,25 @@ static bool is_fatal(int http)
     return !http || http == 401 || http == 503 || http == 507;
 }
 
-/* Sends a request, to which it adds the bucket and the name. */
-static struct response send_s3(struct uploader *uploader, const struct key *key,
-                               struct remote_request request)
-{
-    struct remote *s3 = &uploader->s3;
+/* A key as S3 addresses it. */
+struct s3_name {
     char bucket[KEY_BUCKET_MAX + 1];
-    (void)plan_name_bucket(key->bytes, bucket);
-    request.bucket = bucket;
-    request.key = key->bytes + strlen(bucket) + 2;
-    if (remote_send(s3, &request))
+    const char *key;
+};
+
+static struct s3_name s3_name_of(const struct key *key)
+{
+    struct s3_name name;
+    (void)plan_name_bucket(key->bytes, name.bucket);
+    name.key = key->bytes + strlen(name.bucket) + 2;
+    return name;
+}
+
+/* Returns the result of the last S3 request. */
+static struct response s3_response(struct uploader *uploader, bool has_succeeded)
+{
+    const struct remote *s3 = &uploader->s3;
+    if (has_succeeded)
         return (struct response){.http = s3->http};
 
     buf_clear(&uploader->why);
@@ -82,6 +91,16 @@ static struct response send_s3(struct uploader *uploader, const struct key *key,
     bool has_expired =
         text_is_one_of("InvalidAccessKeyId|ExpiredToken", xml_text(s3->error, "Code"));
     return (struct response){.http = s3->http, .is_fatal = is_fatal(s3->http) || has_expired};
+}
+
+/* Sends a request, to which it adds the bucket and the name. */
+static struct response send_s3(struct uploader *uploader, const struct key *key,
+                               struct remote_request request)
+{
+    const struct s3_name name = s3_name_of(key);
+    request.bucket = name.bucket;
+    request.key = name.key;
+    return s3_response(uploader, remote_send(&uploader->s3, &request));
 }
 
 static struct response send_native(struct uploader *uploader, const struct key *key,
@@ -140,14 +159,15 @@ static size_t supply(void *arg, char *to, size_t max)
 static struct response put_s3(struct uploader *uploader, struct file_upload *upload,
                               struct stream *stream, struct retrying *retrying)
 {
-    const struct remote_request request = {.method = "PUT",
-                                           .headers = upload->headers,
-                                           .read = stream->left ? supply : NULL,
-                                           .is_unframed = true,
-                                           .arg = stream,
-                                           .length = stream->left};
-    struct response response = send_s3(uploader, &upload->file->lines->key, request);
-    upload->has_kept_time = *remote_header(&uploader->s3, STORED_MODIFIED);
+    const struct s3_name name = s3_name_of(&upload->file->lines->key);
+    const struct kept_upload kept = {.bucket = name.bucket,
+                                     .key = name.key,
+                                     .headers = upload->headers,
+                                     .size = stream->left,
+                                     .read = supply,
+                                     .arg = stream};
+    struct response response = s3_response(uploader, kept_upload_put(&uploader->s3, &kept));
+    upload->has_kept_time = kept_upload_has_time(&uploader->s3);
 
     bool is_repeatable = upload->is_repeatable || stream->left;
     if (!stream->has_ended_early)
@@ -228,32 +248,35 @@ enum attempt uploader_put(struct uploader *uploader, struct file_upload *upload)
 
 /* --- Other changes --- */
 
-static enum attempt change(struct uploader *uploader, const struct key *key,
-                           const struct remote_request *request, bool is_repeatable)
+enum attempt uploader_put_property(struct uploader *uploader, const struct key *key,
+                                   const char *query, const struct buf *document)
 {
     if (!connect_for(uploader, key))
         return ATTEMPT_STOPPED;
 
+    const struct remote_request request = {.method = "PUT", .query = query, .body = document};
     struct retrying retrying = {};
     struct response response;
     do
-        response = send_s3(uploader, key, *request);
-    while (should_retry_s3(&uploader->s3, is_repeatable, &retrying));
+        response = send_s3(uploader, key, request);
+    while (should_retry_s3(&uploader->s3, true, &retrying));
     return attempt_of(response);
 }
 
-enum attempt uploader_put_property(struct uploader *uploader, const struct key *key,
-                                   const char *query, const struct buf *document)
+enum attempt uploader_add_marker(struct uploader *uploader, const struct key *key, uint64_t kept_ms)
 {
-    const struct remote_request request = {.method = "PUT", .query = query, .body = document};
-    return change(uploader, key, &request, true);
-}
+    if (!connect_for(uploader, key))
+        return ATTEMPT_STOPPED;
 
-enum attempt uploader_add_marker(struct uploader *uploader, const struct key *key)
-{
-    const struct remote_request request = {.method = "DELETE",
-                                           .headers = IMPORT_HEADER ": " IMPORT_NO_STAMP "\n"};
-    return change(uploader, key, &request, false);
+    const struct s3_name name = s3_name_of(key);
+    const struct kept_marker marker = {
+        .bucket = name.bucket, .key = name.key, .stamp = IMPORT_NO_STAMP, .modified_ms = kept_ms};
+    struct retrying retrying = {};
+    struct response response;
+    do
+        response = s3_response(uploader, kept_upload_marker(&uploader->s3, &marker));
+    while (should_retry_s3(&uploader->s3, false, &retrying));
+    return attempt_of(response);
 }
 
 /* --- Reading an object --- */

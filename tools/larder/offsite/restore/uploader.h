@@ -28,7 +28,9 @@ struct file_upload {
 /* Sets a property of the key's current object. `query` is "acl=" or "tagging=". */
 [[nodiscard]] enum attempt uploader_put_property(struct uploader *uploader, const struct key *key,
                                                  const char *query, const struct buf *document);
-[[nodiscard]] enum attempt uploader_add_marker(struct uploader *uploader, const struct key *key);
+/* `kept_ms` is the marker's former time, or 0. */
+[[nodiscard]] enum attempt uploader_add_marker(struct uploader *uploader, const struct key *key,
+                                               uint64_t kept_ms);
 
 /* Sets the size of the store's object, and the time in its metadata "mtime", which a mirror has
  * given to its file. Both are 0 if the object cannot be examined. */

@@ -1,13 +1,11 @@
 /* Builds the headers of a version's PUT, and the documents of its ACL and its tags. */
 #include "tools/larder/offsite/restore/version_request.h"
 
-#include <inttypes.h>
 #include <strings.h>
 
 #include "common/access/stored_checksum.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/acl.h"
-#include "common/format/objects/import_stamp.h"
 #include "common/format/objects/lost_label.h"
 #include "common/format/objects/modified_time.h"
 #include "common/format/objects/properties.h"
@@ -17,6 +15,7 @@
 #include "common/protocol/ciphertext.h"
 #include "common/protocol/import_claim.h"
 #include "tools/larder/api/tagging_document.h"
+#include "tools/larder/import/kept_upload.h"
 
 enum {
     /* A request's head also has the key, the signature and the headers of the HTTP client. */
@@ -113,8 +112,7 @@ static void add_claim(const struct building *building)
     if (order->claim == CLAIM_ALL && time_ms <= order->now_ms)
         request->claimed_ms = time_ms;
 
-    buf_addf(&request->headers, IMPORT_HEADER ": " IMPORT_NO_STAMP " %" PRIu64,
-             request->claimed_ms);
+    kept_upload_claim(&request->headers, IMPORT_NO_STAMP, request->claimed_ms);
     if (!order->is_salvaged)
         add_claimed_etag(&request->headers, building->lines);
     buf_addc(&request->headers, '\n');
