@@ -130,6 +130,7 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
     wire_flag(wire, "stale", &volume->stale);
     wire_flag(wire, "displaced", &volume->displaced);
     wire_flag(wire, "unverified", &volume->unverified);
+    wire_flag(wire, "frozen", &volume->frozen);
     wire_bool(wire, "unswept", &volume->unswept);
     wire_text(wire, "why", &volume->why);
     wire_close(wire);

@@ -57,6 +57,7 @@ struct listed_volume {
     bool displaced;  /* Another volume of the store responds at its address. */
     bool unverified; /* It missed a takeover, and the master has yet to check its files. */
     bool unswept;    /* A disk was replaced, and not all keys on that disk are flagged yet. */
+    bool frozen;     /* Its server accepted the last check's connection, but did not respond. */
     const char *why; /* Its problem, for operators, or "". */
 };
 

@@ -116,6 +116,7 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
         .displaced = volume->displaced,
         .unverified = volume->facts.local.unverified,
         .unswept = disks_await_sweep(volume),
+        .frozen = volume->is_frozen,
         .why = volume->why};
 }
 

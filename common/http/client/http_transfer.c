@@ -347,12 +347,14 @@ static void explain(struct http_transfer *transfer, CURLcode code)
     if (transfer->now.stage == HANDSHAKING) {
         (void)curl_easy_getinfo(transfer->easy, CURLINFO_SSL_VERIFYRESULT, &number);
         call->fault = HTTP_FAULT_HANDSHAKE;
-        if (code == CURLE_OPERATION_TIMEDOUT)
+        if (code == CURLE_OPERATION_TIMEDOUT) {
+            call->fault = HTTP_FAULT_TIMEOUT;
             detail = "the handshake timed out";
-        else if (code == CURLE_PEER_FAILED_VERIFICATION && number)
+        } else if (code == CURLE_PEER_FAILED_VERIFICATION && number) {
             detail = http_tls_certificate_fault(number, &call->fault);
-        else
+        } else {
             detail = http_tls_handshake_fault(detail, &call->fault);
+        }
         (void)snprintf(call->why, sizeof call->why, HTTP_TLS_FAULT "%.190s", detail);
         return;
     }

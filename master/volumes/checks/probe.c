@@ -195,7 +195,8 @@ void probe_read(struct volume_report *report, struct http_call *call, enum statu
     }
 
     report->is_port_closed = st && http_call_fault(call) == HTTP_FAULT_PORT_CLOSED;
-    report->is_frozen = st == ST_PEER_TIMEOUT;
+    report->is_frozen =
+        st == ST_PEER_TIMEOUT || (st && http_call_fault(call) == HTTP_FAULT_TIMEOUT);
     if (st == ST_UNAVAILABLE && http_fault_is_rejection(http_call_fault(call)))
         (void)snprintf(report->why, sizeof report->why, "%s", http_call_why(call));
     /* A 5xx response reveals neither the server's kind nor its identity. */

@@ -5,16 +5,15 @@ then does what the story advises. Machine N is storeN at 10.9.0.N, with its mast
 volume on 3001. A master is "sick" if it responds but cannot work.
 """
 import os
-import pty
 import re
 import shutil
 import signal
-import tty
 from functools import partial
 
 from command_runner import ANY, run_command
 from failover import FailoverTest, status, without_descriptors
 from supervised import objects
+from terminals import screen_of
 from timing import real_timeouts
 from waiting import wait_for
 
@@ -25,19 +24,6 @@ UNWANTED_IN_STORY = r"shard|nginx|--down-after|--lost|--db|--sole-master|another
 MAX_LINES = 6
 MAX_COLUMNS = 80
 MIB = 1024 * 1024
-
-
-def screen_of(machine, *options):
-    """Returns the status on a terminal of unknown width, which counts as 80 columns."""
-    screen_fd, terminal_fd = pty.openpty()
-    tty.setraw(terminal_fd)
-    with open(screen_fd, "rb", 0) as screen, open(terminal_fd, "wb", 0) as terminal:
-        machine.run_larder("status", *options, stdout=terminal, stderr=terminal, exit_status=ANY)
-        terminal.write(b"<end>")
-        shown = b""
-        while not shown.endswith(b"<end>"):
-            shown += screen.read(4096)
-    return shown.decode().removesuffix("<end>")
 
 
 class OutageStories(FailoverTest):
@@ -136,7 +122,7 @@ class OutageStories(FailoverTest):
         # The details are available with --verbose, and without a terminal.
         self.assertIn("also: ", screen_of(first, "--verbose"))
         piped = first.run_larder("status", exit_status=1).stdout
-        self.assertRegex(piped, r"Replace a machine.*:\d+ is /\S+/a on store3\.")
+        self.assertRegex(piped, rf"\n  store3 has been down {SINCE}\. Start store3, or see 'Replace a machine'")
 
         # A restarted master cannot know when the outage began.
         first.restart("a")

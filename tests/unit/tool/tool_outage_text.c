@@ -51,12 +51,13 @@ struct store {
     /* The state of each disk's volume. A volume that is "silent" has been down since before the
      * master started, so the master knows neither its host nor its directory. */
     const char *volumes[DISKS];
-    const char *zone; /* The zone of the first machine. */
-    const char *etcd; /* Replaces "down" as the state of a member of etcd. */
-    bool restored;    /* The index comes from a backup. */
-    bool takeover;    /* A takeover is in progress. */
-    bool coded;       /* The store uses the erasure code 2+1. */
-    bool sole_master; /* The store has no failover. */
+    bool frozen[DISKS]; /* The disk's server accepts connections, but does not respond. */
+    const char *zone;   /* The zone of the first machine. */
+    const char *etcd;   /* Replaces "down" as the state of a member of etcd. */
+    bool restored;      /* The index comes from a backup. */
+    bool takeover;      /* A takeover is in progress. */
+    bool coded;         /* The store uses the erasure code 2+1. */
+    bool sole_master;   /* The store has no failover. */
 };
 
 /* Parses the text, and frees it. */
@@ -138,6 +139,7 @@ static struct json *volumes_of(const struct store *store)
         int disk = i % 2 + 1;
         buf_addf(&text, "%c{'name':'10.0.0.%d:300%d','down_seconds':1140,", i ? ',' : '[', machine,
                  disk);
+        buf_addf(&text, "'frozen':%s,", bool_text(store->frozen[i]));
         if (store->zone && machine == 1)
             buf_addf(&text, "'zone':'%s',", store->zone);
         else
@@ -418,6 +420,49 @@ TEST(a_dead_disk_is_named_by_its_directory_and_machine)
         .consequences =
             "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
         .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
+}
+
+TEST(a_frozen_server_is_told_apart_from_a_dead_disk)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," REPLICAS_MISSING,
+        .volumes = {[STORE2_DISK2] = "lost", [STORE3_DISK2] = "down"},
+        .frozen = {[STORE2_DISK2] = true},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The volume server of /mnt/disk2/larder on store2 has not responded since 10:41 "
+                 "UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
+        .step = "Check whether its process is stopped or stuck, or its machine is overloaded, and "
+                "restart it if necessary.",
+        .others = {{.problem = "the disk of /mnt/disk2/larder on store3 has been down since 10:41 "
+                               "UTC",
+                    .advice = "Mount it, and larder uses it again, or see 'Replace a disk' in "
+                              "larder-disks(7). If a disk is too busy to unmount, stop larder on "
+                              "that machine first"}},
+    };
+    expect_text(&store, &expected);
+}
+
+/* When a machine is cut off, the checks on its open connections time out too. */
+TEST(a_dead_machine_is_named_although_its_servers_seem_frozen)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2),
+        .masters = {[STORE2] = "down"},
+        .volumes = {[STORE2_DISK1] = "down", [STORE2_DISK2] = "down"},
+        .frozen = {[STORE2_DISK1] = true, [STORE2_DISK2] = true},
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 has been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it cannot lose another machine.",
+        .step = START_STORE2,
     };
     expect_text(&store, &expected);
 }

@@ -222,6 +222,9 @@ static void examine_volume(struct outage *outage, const struct listed_volume *vo
         cause.kind = CAUSE_MACHINE_DOWN;
         if (!cause_at(outage, cause.kind, cause.address))
             add_cause(outage, cause);
+    } else if (volume->frozen) {
+        cause.kind = CAUSE_SERVER_FROZEN;
+        add_cause(outage, cause);
     } else if (machine_at(outage, cause.address) ||
                (outage->status->survives.supervised &&
                 address_same_host(cause.address, own_address(outage)))) {

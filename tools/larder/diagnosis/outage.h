@@ -19,6 +19,7 @@ enum cause_kind {
     CAUSE_NO_QUORUM,
     CAUSE_MACHINE_DOWN,
     CAUSE_SERVER_DOWN, /* A volume server that `larder server` does not run. */
+    CAUSE_SERVER_FROZEN,
     CAUSE_DISK_DOWN,
     CAUSE_DISK_STALLED,
     CAUSE_MASTER_SICK,

@@ -313,6 +313,20 @@ static void tell_server_down(struct outage_text_item *item, const struct writer 
              several ? "s" : "");
 }
 
+static void tell_server_frozen(struct outage_text_item *item, const struct writer *writer)
+{
+    bool several = outage_count(&writer->outage, CAUSE_SERVER_FROZEN) > 1;
+    buf_adds(&item->problem, several ? "the volume servers of " : "the volume server of ");
+    add_list(&item->problem, writer, CAUSE_SERVER_FROZEN, add_directory);
+    buf_adds(&item->problem, several ? " have not responded" : " has not responded");
+    add_since(&item->problem, writer, CAUSE_SERVER_FROZEN);
+    buf_adds(&item->advice,
+             several ? "Check whether their processes are stopped or stuck, or their machines are "
+                       "overloaded, and restart them if necessary"
+                     : "Check whether its process is stopped or stuck, or its machine is "
+                       "overloaded, and restart it if necessary");
+}
+
 static void tell_sick_master(struct outage_text_item *item, const struct writer *writer,
                              const struct cause *cause)
 {
@@ -364,6 +378,8 @@ static void tell(struct outage_text *outage_text, const struct writer *writer, e
         tell_machine_down(item, writer);
     else if (kind == CAUSE_SERVER_DOWN)
         tell_server_down(item, writer);
+    else if (kind == CAUSE_SERVER_FROZEN)
+        tell_server_frozen(item, writer);
     else
         tell_disks(item, writer, kind);
 }
@@ -498,9 +514,9 @@ static void add_shortage(struct buf *out, const struct outage *outage)
     if (!below || !problems_find(&outage->status->problems, PROBLEM_CODE_REPLICAS_MISSING))
         return;
 
-    bool is_obvious = outage_count(outage, CAUSE_MACHINE_DOWN) ||
-                      outage_count(outage, CAUSE_SERVER_DOWN) ||
-                      outage_count(outage, CAUSE_DISK_DOWN);
+    bool is_obvious =
+        outage_count(outage, CAUSE_MACHINE_DOWN) || outage_count(outage, CAUSE_SERVER_DOWN) ||
+        outage_count(outage, CAUSE_SERVER_FROZEN) || outage_count(outage, CAUSE_DISK_DOWN);
 
     /* The causes among the volumes come first, so the first cause shows whether there are any. */
     if (is_obvious || !outage->causes[0].volume)
@@ -601,6 +617,7 @@ bool outage_text_compose(struct outage_text *outage_text, const struct store_sta
         for (enum cause_kind kind = 0; kind < CAUSE_KINDS; kind++)
             tell(outage_text, &writer, kind);
         promote_first(outage_text, &writer.outage);
+        outage_text->cause_count = outage_text->other_count;
         add_consequences(&outage_text->consequences, &writer.outage);
         add_independent_problems(outage_text, &writer.outage);
         outage_text->needs_availability = !outage_explains_availability(&writer.outage);
@@ -608,6 +625,32 @@ bool outage_text_compose(struct outage_text *outage_text, const struct store_sta
 
     outage_free(&writer.outage);
     return is_found;
+}
+
+bool outage_text_replace_advice(struct buf *out, const struct store_status *status,
+                                const struct volume_list *volumes,
+                                const struct status_problem *problem, time_t now)
+{
+    if (problem->code != PROBLEM_CODE_VOLUMES_UNAVAILABLE ||
+        problems_find(&status->problems, PROBLEM_CODE_NO_QUORUM))
+        return false;
+
+    /* Only the master knows the commands for servers that the operator runs by hand. */
+    struct outage outage;
+    bool is_explained = outage_find(&outage, status, volumes) && outage_explains(&outage, problem);
+    bool is_specific = status->survives.supervised || outage_count(&outage, CAUSE_SERVER_FROZEN);
+    outage_free(&outage);
+    if (!is_explained || !is_specific)
+        return false;
+
+    struct outage_text text;
+    (void)outage_text_compose(&text, status, volumes, now);
+    buf_addf(out, "%s %s", buf_text(&text.cause), buf_text(&text.step));
+    for (size_t i = 0; i < text.cause_count; i++)
+        buf_addf(out, " Also, %s. %s.", buf_text(&text.others[i].problem),
+                 buf_text(&text.others[i].advice));
+    outage_text_free(&text);
+    return true;
 }
 
 void outage_text_free(struct outage_text *outage_text)

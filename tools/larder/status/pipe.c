@@ -161,7 +161,7 @@ static void print_remarks(const struct store_status *status, const struct volume
 
 void layout_for_pipe(const struct store_status *status, const struct volume_list *volumes)
 {
-    section_health(status, 0, true);
+    section_health(status, volumes, 0, true);
     if (*status->verdict)
         say("\n");
     print_volumes(volumes);

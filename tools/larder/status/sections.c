@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
@@ -95,7 +96,8 @@ static void print_offsite(const struct store_status *status, unsigned columns)
     }
 }
 
-void section_health(const struct store_status *status, unsigned columns, bool verbose)
+void section_health(const struct store_status *status, const struct volume_list *volumes,
+                    unsigned columns, bool verbose)
 {
     const struct status_problems *problems = &status->problems;
     if (!*status->verdict)
@@ -110,7 +112,11 @@ void section_health(const struct store_status *status, unsigned columns, bool ve
             continue;
         if (i) /* The summary sentence already contains the first problem. */
             section_line(columns, "also: %s", problem->problem);
-        if (*advice && strcmp(advice, previous_advice) != 0)
+
+        SCOPED_BUF diagnosis = {};
+        if (outage_text_replace_advice(&diagnosis, status, volumes, problem, time(NULL)))
+            section_line(columns, "  %s", buf_text(&diagnosis));
+        else if (*advice && strcmp(advice, previous_advice) != 0)
             section_line(columns, "  %s.", advice);
         previous_advice = advice;
     }

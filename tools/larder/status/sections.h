@@ -17,7 +17,8 @@ void section_remark(unsigned columns, const char *prefix, struct buf *text);
 /* Prints the master's summary sentence, each problem with its advice, and what the store survives.
  * `columns` is 0 for a pipe. Disclaimers need `verbose`. Prints nothing if the status has no
  * summary. */
-void section_health(const struct store_status *status, unsigned columns, bool verbose);
+void section_health(const struct store_status *status, const struct volume_list *volumes,
+                    unsigned columns, bool verbose);
 /* Prints the text of an outage, which replaces that summary on a terminal. */
 void section_outage_text(const struct store_status *status, const struct outage_text *outage_text,
                          unsigned columns);

@@ -227,7 +227,7 @@ void layout_for_terminal(const struct store_status *status, const struct volume_
 
     bool summary_first = !has_outage_text || verbose;
     if (summary_first) {
-        section_health(status, columns, verbose);
+        section_health(status, volumes, columns, verbose);
         print_summary(status, volumes, columns);
     }
 
