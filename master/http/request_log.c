@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include "common/access/accounts/credentials.h"
+#include "common/access/accounts/link_entry.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
@@ -33,8 +34,17 @@ static void describe_claimed_access_key(struct credentials *credentials,
 {
     struct account *account = NULL;
     entry->claimed_access_key = claimed;
-    if (!credentials || !credentials_find(credentials, claimed, &account))
+    bool is_known = credentials && credentials_find(credentials, claimed, &account);
+
+    /* The name of a lasting link is no secret key, and tells the revoked links apart. */
+    bool is_link = !is_known && (link_entry_name(claimed) || link_spelling_decode(claimed));
+    if (is_link)
+        is_known = credentials && credentials_find(credentials, claimed, &account);
+
+    if (!is_known && !is_link)
         claimed_access_key_conceal(claimed);
+    else if (trace->failure == ST_NO_ACCOUNT && !is_known)
+        entry->reason = "the link does not exist; it may have been revoked, or have expired";
     else if (trace->failure == ST_NO_ACCOUNT && credentials_have_expired(credentials, account, 0))
         entry->reason =
             account_is_disabled(account) ? ACCOUNT_DISABLED : "the access key has expired";
