@@ -6,7 +6,8 @@
 #
 # MinIO, its mc, Helm and the newest rclone come from conda-forge, if micromamba is installed. Without it, their
 # tests are skipped.
-# With the argument "full", the JavaScript SDKs and an OpenID provider come from npm, if that is installed,
+# axe-core, which checks the console's pages, comes from npm, if that is installed.
+# With the argument "full", the JavaScript SDKs and an OpenID provider come from there too,
 # and Keycloak comes from Maven Central, if Maven is.
 set -u
 
@@ -46,6 +47,10 @@ install_from_npm()
     fi
 }
 
+# test_browser_every_page.py names the same version.
+if command -v npm >/dev/null; then
+    install_from_npm "$cache/axe-core-4.14.2" axe-core@4.14.2
+fi
 if [ "${1:-}" = full ] && command -v npm >/dev/null; then
     install_from_npm "$cache/javascript" minio@8 aws-sdk@2 @aws-sdk/client-s3@3
     install_from_npm "$cache/oidc-provider" oidc-provider@9

@@ -372,8 +372,9 @@ class DailyWorkTest(BrowserCase):
             self.click("#restore button")
             self.browser.wait_for_text("The folder was restored")
             self.browser.wait_for_text("3 objects restored")
-            # The URL of the last round has the number of objects that the earlier rounds have restored.
-            self.assertRegex(self.browser.value("location.search"), "restored=[12]")
+            # The URL of a later round has the number of objects that the earlier rounds have restored.
+            requests = self.browser.value("performance.getEntriesByType('resource').map(entry => entry.name)")
+            self.assertRegex(" ".join(requests), "restored=[12]")
 
         self.assertEqual([self.content(key) for key in keys], [b"old"] * 3)
 

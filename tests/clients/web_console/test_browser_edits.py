@@ -83,7 +83,7 @@ class BrowserEditTest(BrowserCase):
         self.assertTrue(browser.value("window.opened"))
         self.type("#folder-picker", str(self.files / "trip"))
         browser.wait_for_text(f"{len(paths)} uploaded")
-        self.click("#uploads button")  # This closes the list of uploads.
+        self.click("#stop")  # This closes the list of uploads.
 
         # The folder and the whole bucket can be downloaded as ZIP files.
         self.click("[aria-label='Download /albums/trip/']")
@@ -137,7 +137,7 @@ class BrowserEditTest(BrowserCase):
         browser.wait_for_text("1 uploaded, 1 skipped")
         self.assertEqual(self.stored("/photos/" + skipped).body, skipped.encode())
         self.assertEqual(self.stored("/photos/" + replaced).body, b"new")
-        self.click("#uploads button")  # This closes the list of uploads.
+        self.click("#stop")  # This closes the list of uploads.
 
         # An object is deleted only after the confirmation.
         self.click(".delete[aria-label*='100%41']")
@@ -250,7 +250,7 @@ class BrowserEditTest(BrowserCase):
         self.element("#upload")
         # Cancel is pressed when the script takes the third piece of the file. A piece has 1 MiB.
         browser.value("""void (File.prototype.slice = function (start, end) {
-            if (start === 2 << 20) document.querySelector('#uploads button').click();
+            if (start === 2 << 20) document.querySelector('#stop').click();
             return Blob.prototype.slice.call(this, start, end); })""")
 
         self.pick(self.local_file("canceled", "x" * 8_000_000))

@@ -32,7 +32,7 @@ TIME = re.compile(r"\d{13}")
 # These words are valid as a name, as a tag and as a size.
 WORDS = (f"{number}k" for number in itertools.count(101))
 
-# Enters a word into the form, as a user would, and returns the form's first button.
+# Enters a word into the form, as a user would, and returns the form's main button.
 FILL = """const [form, word] = arguments;
 const field = form.querySelector("textarea") ?? form.querySelector("[name=buckets]:not(#add *)") ??
   [...form.querySelectorAll("input")].find(input => input.type === "text" && !input.readOnly);
@@ -41,7 +41,7 @@ else if (field) field.value = word;
 for (const empty of form.querySelectorAll("input[required]")) empty.value ||= word;
 const box = document.querySelector(`[form="${form.id}"][name=object]`);
 if (box) box.checked = true;
-return form.querySelector("button");"""
+return form.querySelector("button.primary") ?? form.querySelector("button");"""
 
 # Sends what the first click of a double click sends. The browser never shows that response.
 FIRST_CLICK = """const [button] = arguments;

@@ -202,7 +202,7 @@ class ObjectsTest(BrowserCase):
         self.browser.wait_for_text("Trying again")
 
         # The user cancels, but the page cannot know whether the piece has arrived.
-        self.click("#uploads button")
+        self.click("#stop")
         self.browser.wait_for_text("may have been stored")
         self.expect_to_fit()
 

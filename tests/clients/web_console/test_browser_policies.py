@@ -93,7 +93,7 @@ class PolicyTest(BrowserCase):
         # The editor refuses a placeholder and invalid text, and keeps what was typed.
         self.open("/bucket?prefix=/site/")
         self.click("#bucket-policy .button")
-        self.click("[href$='template=public']")
+        self.click("[formaction$='use=public']")
         browser.wait_for_text("Anyone, even without an access key")
         template = self.document()
         self.click("#policy .primary")

@@ -477,7 +477,7 @@ class SeparateServers(MastersTest, ShardsTest):
         self.expect(app.post("/add-link", **form), 403)
         self.expect(app.get("/links"), 403)
         made = self.expect(root.post("/add-link", **form), 200)
-        url = html.unescape(re.search(r"readonly[^>]*value='([^']*)'", made.body.decode())[1])
+        url = html.unescape(re.search(r"<textarea readonly[^>]*>([^<]*)<", made.body.decode())[1])
         self.assertEqual(curl(url), (200, b"data"))
         self.assertIn("already has a link", text_of(self.expect(root.post("/add-link", **form), 409)))
 

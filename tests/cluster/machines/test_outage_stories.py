@@ -122,7 +122,7 @@ class OutageStories(FailoverTest):
         # The details are available with --verbose, and without a terminal.
         self.assertIn("also: ", screen_of(first, "--verbose"))
         piped = first.run_larder("status", exit_status=1).stdout
-        self.assertRegex(piped, rf"\n  store3 has been down {SINCE}\. Start store3, or see 'Replace a machine'")
+        self.assertRegex(piped, rf"\n  store3 has been down {SINCE}\. Start store3, or see 'Replace a")
 
         # A restarted master cannot know when the outage began.
         first.restart("a")

@@ -71,7 +71,7 @@ class Form(html.parser.HTMLParser):
             self.select = attrs["name"]
         elif tag == "option" and ("selected" in attrs or self.select not in self.fields):
             self.fields[self.select] = [attrs["value"]]
-        elif tag == "input" and (attrs.get("type") != "checkbox" or "checked" in attrs):
+        elif tag == "input" and "name" in attrs and (attrs.get("type") != "checkbox" or "checked" in attrs):
             self.fields.setdefault(attrs["name"], []).append(attrs["value"])
 
     def send(self, user, **changes):

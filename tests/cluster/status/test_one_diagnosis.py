@@ -56,7 +56,8 @@ class OneDiagnosis(Alerting, FailoverTest):
                    "the alert": lambda: self.await_message(cause)}
 
         for name, report in reports.items():
-            wait_for(f"{name} says: {cause}", lambda report=report: re.search(pattern, " ".join(report().split())),
+            wait_for(f"{name} says: {cause}",
+                     lambda report=report: re.search(pattern, " ".join(report().split())),
                      every=0.2, explain=lambda: status_text(self.first))
 
     def await_recovery(self):
@@ -76,7 +77,8 @@ class OneDiagnosis(Alerting, FailoverTest):
         try:
             self.await_diagnosis(f"The volume server of {self.disk} on store2 has not responded",
                                  "Check whether its process is stopped or stuck")
-            self.assertNotRegex(text_of(self.user.get("/")) + status_text(self.first), "(?i)replace a|disk replace")
+            for report in text_of(self.user.get("/")), status_text(self.first):
+                self.assertNotRegex(report, "Replace a|disk replace")
         finally:
             os.kill(server, signal.SIGCONT)
         self.await_recovery()

@@ -1,4 +1,5 @@
 """Reads the forms of a console's page, and sends them as a browser without scripts would."""
+import copy
 import html.parser
 import urllib.parse
 
@@ -10,6 +11,13 @@ class Form:
 
     def __init__(self, user, action):
         self.user, self.action, self.fields = user, action, []
+        self.other_actions = []  # Those of the buttons that have a "formaction".
+
+    def press(self, part, **typed):
+        """Sends the form with the button whose action contains `part`."""
+        other = copy.copy(self)
+        other.action, = (action for action in self.other_actions if part in action)
+        return other.send(**typed)
 
     def send(self, **typed):
         fields = [(name, value) for name, value in self.fields if name not in typed] + list(typed.items())
@@ -31,7 +39,9 @@ class FormReader(html.parser.HTMLParser):
         name, value = attributes.get("name"), attributes.get("value", "")
         is_unticked = attributes.get("type") == "checkbox" and "checked" not in attributes
 
-        if tag == "form":
+        if "formaction" in attributes:
+            self.forms[-1].other_actions.append(attributes["formaction"])
+        elif tag == "form":
             self.forms.append(Form(self.user, attributes.get("action", "")))
             self.fields = self.forms[-1].fields
         elif tag in ("input", "button") and name and not is_unticked:

@@ -36,7 +36,7 @@ def markup_of(page):
 
 def copyable(response):
     """Returns the values of a page's read-only fields, which the user is meant to copy."""
-    values = re.findall(r"readonly[^>]*value='([^']*)'", markup_of(response))
+    values = re.findall(r"<textarea readonly[^>]*>([^<]*)<", markup_of(response))
     return [html.unescape(value) for value in values]
 
 

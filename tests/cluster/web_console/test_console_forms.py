@@ -64,7 +64,7 @@ class FormTest(ClusterTest):
         self.expect(form.send(name="double"), 200)
         second = self.expect(form.send(name="double"), 200)
 
-        secret_key = re.search(r"Secret key<input[^>]* value='([^']*)'", second.body.decode())[1]
+        secret_key = re.search(r"Secret key<textarea[^>]*>([^<]*)<", second.body.decode())[1]
         self.expect(User(self.console, "double", secret_key).sign_in, 303)
 
         # Nobody else gets that response.

@@ -317,11 +317,13 @@ class PolicyTest(ClusterTest):
                                         was=field_of(refusal, "was")), 303)
 
     def assert_no_template_is_saved_unchanged(self, page, template_count, **form):
-        links = re.findall(r"href='([^']*template=[^']*)'", self.root.get(page).body.decode())
-        self.assertEqual(len(links), template_count)
+        buttons = re.findall(r"formaction='([^']*use=[^']*)'", self.root.get(page).body.decode())
+        self.assertEqual(len(buttons), template_count)
+        editors = [self.root.get(page), self.root.get(page + "&template=unknown"),
+                   *(self.root.post(html.unescape(url)) for url in buttons)]
 
-        for link in (page, page + "&template=unknown", *map(html.unescape, links)):
-            document = document_of(self.root.get(link))
+        for editor in editors:
+            document = document_of(editor)
             refusal = self.expect(self.root.post(page, document=document, **form), 400, 409)
             self.assertRegex(text_of(refusal), "still has the placeholder REPLACE_WITH_[A-Z]")
             self.assertEqual(document_of(refusal), document)

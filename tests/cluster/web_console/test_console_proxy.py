@@ -91,13 +91,13 @@ class ProxyTest(ServerTest):
         # The console shows it too.
         user = console_user(f"https://{store.host}:{store.port + CONSOLE_PORT_OFFSET}", name, secret)
         new_key_page = user.post("/add-access-key", name="web", permissions="read")
-        self.assertIn(f"value='{url}'", new_key_page.body.decode())
+        self.assertIn(f">{url}</textarea>", new_key_page.body.decode())
 
         # Links from the command and from the console work through the proxy, but need their signature.
         page = user.post("/share", key="/photos/a b", seconds=3600).body.decode().replace("&#38;", "&")
         printed = store.run_larder("share", "s3://photos/a b").stdout
         for output in printed, page:
-            link = re.search(re.escape(url) + r"/photos/[^\s']*Signature[^\s']*", output)[0]
+            link = re.search(re.escape(url) + r"/photos/[^\s<]*Signature[^\s<]*", output)[0]
             self.assertEqual(self.expect(fetch("GET", link), 200).body, b"content")
         self.expect(fetch("GET", url + "/photos/a%20b"), 403)
 

@@ -115,12 +115,12 @@ class Person(User):
 
     def tools_key(self, port):
         """Returns an S3 client with the access key that the console offers for other tools."""
-        fields = re.findall(r"readonly[^>]*value='([^']*)'", self.get("/my-key").body.decode())
+        fields = re.findall(r"<textarea readonly[^>]*>([^<]*)<", self.get("/my-key").body.decode())
         return Session(port, *map(html.unescape, fields[:3]))
 
     def share(self, key, seconds):
         page = self.post("/share", key=key, seconds=seconds).body.decode()
-        return html.unescape(re.search(r"readonly[^>]*value='([^']*)'", page)[1])
+        return html.unescape(re.search(r"<textarea readonly[^>]*>([^<]*)<", page)[1])
 
 
 class SignOnTest(ClusterTest):

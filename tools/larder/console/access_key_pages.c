@@ -27,17 +27,23 @@ static const struct choice permissions[] = {
     {"metrics", "metrics: only the metrics, for Prometheus"},
     {NULL, NULL}};
 
-/* Appends the prefixes to which an access key is limited, or "all". The master also lists the
- * permissions ciphertext and metrics as prefixes, at the end, and those are left out. */
-static void add_scope(struct buf *out, const struct json *prefixes, unsigned rights)
+/* The master also lists the permissions ciphertext and metrics as prefixes, at the end. This
+ * function leaves them out. */
+static size_t count_prefixes(const struct json *prefixes, unsigned rights)
 {
-    struct key key;
     size_t count = json_count(prefixes);
     if (count && rights & RIGHT_METRICS)
         count--;
     if (count && rights & RIGHT_CIPHERTEXT)
         count--;
+    return count;
+}
 
+/* Appends the prefixes to which an access key is limited, or "all". */
+static void add_scope(struct buf *out, const struct json *prefixes, unsigned rights)
+{
+    struct key key;
+    size_t count = count_prefixes(prefixes, rights);
     for (size_t i = 0; i < count; i++)
         if (page_read_key(json_item(prefixes, i), "/", &key))
             html(out, "$t$t", i ? ", " : "", key.bytes[1] ? key.bytes + 1 : "all");
@@ -55,6 +61,12 @@ static void add_row(struct console_page *page, const struct json *entry, struct 
 
     page->has_failed |= account_text_parse_json(&account, entry) != NULL;
     accounts_inherit(&account, name, linked);
+
+    /* Managing access keys needs the permission for the whole store. */
+    const struct json *prefixes = json_member(entry, "prefixes");
+    if (count_prefixes(prefixes, account.permissions) && !json_has_text(prefixes, "/"))
+        account.permissions &= ~(unsigned)RIGHT_KEYS;
+
     if (account.permissions == RIGHT_POLICY)
         accounts_describe_policies(&words, &account);
     else
@@ -75,7 +87,7 @@ static void add_row(struct console_page *page, const struct json *entry, struct 
     else if (account.permissions == RIGHT_POLICY)
         html(out, account.details[DETAIL_PARENT] ? "by parent" : "by policy");
     else
-        add_scope(out, json_member(entry, "prefixes"), account.permissions);
+        add_scope(out, prefixes, account.permissions);
 
     if (!account.expires_ms)
         html(out, "<td class=text data-label=Expires>never");
@@ -89,7 +101,7 @@ static void add_row(struct console_page *page, const struct json *entry, struct 
          "$t'>Access</a> ",
          name, name);
     if (!json_bool(json_member(entry, "stored"), true)) {
-        html(out, "in the master's file");
+        html(out, "<small>Defined in the master's file</small>");
     } else {
         if (!anonymous)
             html(out,
@@ -135,18 +147,21 @@ static void add_policies_field(struct buf *out, const struct json *list, const c
 
 static void add_policies(struct buf *out, const struct json *policies)
 {
-    html(out, "<section id=policies><h2>Policies</h2><div class=card><table><tbody>");
+    html(out, "<section id=policies><div class=heading><h2>Policies</h2><a class=button "
+              "href=/policy>New policy</a></div><div class=card><table><tbody>");
     for (size_t i = 0; i < json_count(policies); i++) {
         const struct json *policy = json_item(policies, i);
         const char *name = string_member(policy, "policy");
         const char *note = "";
         if (json_member(policy, "error"))
             note = "invalid";
-        else if (json_bool(json_member(policy, "builtin"), false))
+        else if (page_policy_is_changed(policy))
+            note = "built in, but changed";
+        else if (builtin_policy(name))
             note = "built in";
         html(out, "<tr><td><a href='/policy?name=$u'>$t</a><td>$t\n", name, name, note);
     }
-    html(out, "<tr><td><a class=button href=/policy>New policy</a><td></table></div></section>\n");
+    html(out, "</table></div></section>\n");
 }
 
 /* Appends the choice of permissions. It also offers `chosen` if that is an unusual combination, or
@@ -194,7 +209,7 @@ static void add_form(struct console_page *page, const struct json *list,
     html(out,
          "<section><h2>New access key</h2><form id=add class='card fields' method=post "
          "action=/add-access-key><input type=hidden name=token value=$t>"
-         "<label><b>Name</b><input name=name value='$t' required autocapitalize=none "
+         "<label><b>Name</b><input id=new-name name=name value='$t' required autocapitalize=none "
          "autocomplete=off spellcheck=false><small>Applications use it as the access key "
          "ID.</small></label><label><b>Secret key</b><input name=secret value='$t' "
          "placeholder=random minlength=8 autocapitalize=none autocomplete=off "
@@ -218,10 +233,11 @@ void page_access_keys(struct console_page *page, const struct json *list,
 
     page_begin(page, "Access keys");
     html(out, "<section id=place><h1>Access keys</h1>"
-              "<p><a class=button href=/links>Lasting links</a></p></section>\n"
+              "<p class=links><a href=#groups>Groups</a> <a href=#policies>Policies</a> "
+              "<a class='button primary' href=#new-name>New access key</a></p></section>\n"
               "<section id=accounts class='card stacked'><table><thead><tr><th>Name"
               "<th class=text>Permissions<th class=text>Buckets<th class=text>Expires"
-              "<th aria-label=Actions><tbody>");
+              "<th><span class=unseen>Actions</span><tbody>");
 
     SCOPED_BUF lines = {};
     struct credentials *linked = accounts_add_lines(&lines, list) ? accounts_link(&lines) : NULL;
@@ -307,8 +323,11 @@ void page_edit_access_key(struct console_page *page, const struct json *list,
 
     add_stored_fields(page, list, account, edit);
     page_add_memberships(out, list, account);
-    if (text.details[DETAIL_DOCUMENT])
-        html(out, "<pre>$j</pre>", text.details[DETAIL_DOCUMENT]);
+    if (text.details[DETAIL_DOCUMENT]) {
+        SCOPED_BUF document = {};
+        page_policy_indent(&document, text.details[DETAIL_DOCUMENT]);
+        html(out, "<pre>$j</pre>", buf_text(&document));
+    }
 
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary "
               "busy'>Save</button></p></form></section></main>\n");
@@ -369,6 +388,7 @@ void page_secret_key(struct console_page *page, const char *name, const char *se
              "<p class='problem care'>These buckets do not exist yet: <b>$t</b>. Check the "
              "spelling, or create them.</p>",
              missing);
-    html(&page->out, "<p>The region is <code>us-east-1</code>.</p>"
-                     "<p class=buttons><a href=/access-keys>Done</a></p></section></main>\n");
+    html(&page->out,
+         "<p>The region is <code>us-east-1</code>.</p>"
+         "<p class=buttons><a class=button href=/access-keys>Done</a></p></section></main>\n");
 }

@@ -254,6 +254,20 @@ static bool parse_policies(const struct buf *text, struct account_text *wanted, 
     return ok;
 }
 
+/* Returns false, and appends the reason to `why`, if the fields ask for a permission that the
+ * access key would not get. */
+static bool check_scope(const char *permissions, const char *buckets, struct buf *why)
+{
+    if (strcmp(permissions, "keys") != 0 && !strstr(permissions, ",keys"))
+        return true;
+    if (!*buckets || strcmp(buckets, "/") == 0)
+        return true;
+
+    buf_adds(why, "the permission 'keys' applies only to the whole store. Choose 'admin' for these "
+                  "buckets, or leave the field 'Buckets' empty");
+    return false;
+}
+
 /* Sets the policies and groups if any are ticked, and otherwise the permissions. */
 static bool parse_access(const struct access_key_form *form, struct account_text *wanted,
                          struct buf *why)
@@ -306,7 +320,7 @@ static bool parse_form(const struct access_key_form *form, const struct json *li
     }
 
     buf_adds(&wanted->secret, form->secret);
-    if (!parse_access(form, wanted, why))
+    if (!check_scope(form->permissions, form->buckets, why) || !parse_access(form, wanted, why))
         return false;
     if (*form->buckets && !parse_list(form->buckets, add_folder, NULL, wanted, why))
         return false;
@@ -446,6 +460,8 @@ static bool parse_edited_permissions(const struct access_edit *form, const struc
         return false;
     }
 
+    if (!check_scope(buf_text(&values[FIELD_PERMISSIONS]), buf_text(&values[FIELD_BUCKETS]), why))
+        return false;
     if (form->has_changed[FIELD_PERMISSIONS] &&
         !parse_list(buf_text(&values[FIELD_PERMISSIONS]), add_permission, account, wanted, why))
         return false;
@@ -533,6 +549,9 @@ static void edit_access_key(struct visit *visit, const struct json *list,
     add_conflicts(visit, account, form, &why);
     if (why.len) {
         visit->request->status = 409;
+    } else if (visit_wants_form(visit)) {
+        page_edit_access_key(&visit->page, list, account, form);
+        return;
     } else if (!parse_edit_form(form, account, &wanted, &why)) {
         visit->request->status = 400;
     } else {
@@ -561,84 +580,5 @@ void route_edit_access_key(struct visit *visit)
     for (enum access_field field = 0; field < ACCESS_FIELDS; field++) {
         buf_free(&form.values[field]);
         buf_free(&form.was[field]);
-    }
-}
-
-/* --- Policies --- */
-
-void route_policy(struct visit *visit)
-{
-    char name[FIELD_SIZE];
-    if (!visit_field(visit, "name", name))
-        return;
-    SCOPED_JSON *list = access_keys_fetch(visit);
-    if (!list)
-        return;
-
-    const struct json *stored = accounts_find_policy(list, name);
-    struct policy_draft draft = {.document = stored ? string_member(stored, "document") : NULL};
-    (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
-    page_policy(&visit->page, stored, name, &draft);
-}
-
-static void ask_to_remove_policy(struct visit *visit, const char *name, const struct json *stored)
-{
-    SCOPED_BUF title = {};
-    buf_addf(&title, "Remove the policy %s?", name);
-    visit_ask(visit, &(struct question){.title = buf_text(&title),
-                                        .consequence = "larder keeps no copy of it.",
-                                        .details = string_member(stored, "document"),
-                                        .button = "Remove",
-                                        .cancel_url = "/access-keys"});
-}
-
-void route_change_policy(struct visit *visit)
-{
-    char name[FIELD_SIZE];
-    SCOPED_BUF document = {}, why = {};
-    if (!visit_field(visit, "name", name) || !visit_long_field(visit, "document", &document))
-        return;
-    SCOPED_JSON *list = access_keys_fetch(visit);
-    if (!list)
-        return;
-
-    enum account_action action = ACCOUNT_ADD;
-    if (visit_has(visit, "remove"))
-        action = ACCOUNT_REMOVE;
-    else if (visit_has(visit, "replace"))
-        action = ACCOUNT_UPDATE;
-
-    const struct json *stored = action == ACCOUNT_ADD ? NULL : accounts_find_policy(list, name);
-    if (action != ACCOUNT_ADD && visit_is_stale(visit, string_member(stored, "document"))) {
-        visit->request->status = 409;
-        visit->page.problem = POLICY_HAS_CHANGED;
-        page_policy(&visit->page, stored, name,
-                    &(struct policy_draft){.document = buf_text(&document), .is_stale = true});
-        return;
-    }
-    if (action == ACCOUNT_REMOVE && stored && !visit_is_confirmed(visit)) {
-        ask_to_remove_policy(visit, name, stored);
-        return;
-    }
-
-    SCOPED_PREVIEW preview = access_guard(visit, false);
-    struct accounts_call call = {.preview = action == ACCOUNT_UPDATE ? &preview : NULL};
-    SCOPED_JSON *result = NULL;
-    if (action == ACCOUNT_REMOVE || page_policy_is_complete(buf_text(&document), &why))
-        result = accounts_change_policy(visit->session.client, action, name,
-                                        action == ACCOUNT_REMOVE ? NULL : buf_text(&document),
-                                        accounts_policy_dialect(list, name), &call, &why);
-
-    if (preview.was_withheld) {
-        access_confirm(visit, &preview);
-    } else if (!result) {
-        visit->request->status = call.was_unavailable ? 502 : 409;
-        visit->page.problem = visit_sentence(&why);
-        page_policy(&visit->page, stored, name,
-                    &(struct policy_draft){.document = buf_text(&document)});
-    } else if (action == ACCOUNT_REMOVE) {
-        visit_redirect(visit, "/access-keys?done=delete");
-    } else {
-        visit_return(visit, "/policy", "name", name, "settings");
     }
 }

@@ -63,8 +63,7 @@ static struct question question_about(const struct preview *preview, struct buf 
     return (struct question){.title = "Drop the bucket limit?",
                              .consequence = effect,
                              .details = buf_text(gains),
-                             .button = "Drop the limit",
-                             .cancel_url = "/access-keys"};
+                             .button = "Drop the limit"};
 }
 
 static bool is_accepted(const struct preview *preview, const void *visit)

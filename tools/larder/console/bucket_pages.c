@@ -128,8 +128,9 @@ void page_buckets(struct console_page *page, const struct bucket_list *list,
              "<button class='primary busy'>Create bucket</button></form>",
              page->token, typed);
 
-    html(out, "</section>\n<section id=buckets class='card stacked'><table><thead><tr><th>Name"
-              "<th>Objects<th>Size<th class=text>Access<th aria-label=Actions><tbody>");
+    html(out,
+         "</section>\n<section id=buckets class='card stacked'><table><thead><tr><th>Name"
+         "<th>Objects<th>Size<th class=text>Access<th><span class=unseen>Actions</span><tbody>");
     for (size_t i = 0; i < list->count; i++)
         add_row(out, &list->items[i], may);
     html(out, list->count ? "</table>" : "</table><p class=empty>No buckets yet.</p>");
@@ -170,10 +171,10 @@ static const struct setting {
 
 const char *page_setting_name(enum bucket_field field)
 {
-    const struct setting *setting = settings;
-    while (setting->field != field)
-        setting++;
-    return setting->name;
+    for (size_t i = 0; i < countof(settings); i++)
+        if (settings[i].field == field)
+            return settings[i].name;
+    return NULL;
 }
 
 /* Appends the field of a setting, and a hidden field with the value that it has now (`present`).
@@ -264,6 +265,15 @@ static bool describe_rules(struct buf *out, const struct bucket_page *bucket,
         buf_adds(out,
                  "ACLs are turned on, so anyone can download an object whose ACL is public.\n");
     return is_valid;
+}
+
+void page_describe_replaced(struct buf *out, const struct bucket_page *bucket,
+                            enum bucket_field field, const struct bucket_values *wanted)
+{
+    struct bucket_document document;
+    if (bucket_document_parse(&document, field, find_document(bucket, bucket_document_name(field))))
+        bucket_document_describe(out, &document, field, RULES_REPLACED, wanted);
+    bucket_document_free(&document);
 }
 
 /* Returns "on", "off" or "partly" for the switch of public downloads. "partly" means that something

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "common/base/text.h"
-#include "common/format/network/url.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/buckets/bucket_changes.h"
 #include "tools/larder/api/buckets/bucket_route.h"
@@ -167,10 +166,10 @@ static bool read_edits(struct visit *visit, struct setting_edit edits[BUCKET_FIE
 {
     char was_name[32];
     for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++) {
-        if (field == BUCKET_NOTIFY) /* The form does not have it. */
+        const char *name = page_setting_name(field);
+        if (!name)
             continue;
 
-        const char *name = page_setting_name(field);
         char *was = edits[field].was;
         (void)snprintf(was_name, sizeof was_name, "was-%s", name);
         if (!visit_field(visit, name, edits[field].text) || !visit_field(visit, was_name, was))
@@ -243,7 +242,7 @@ static void add_consequences(struct buf *out, const struct bucket_values *wanted
         if (!cannot_be_undone(wanted, present, field))
             continue;
 
-        buf_addf(out, "%sYou are setting the %s to ", out->len ? " " : "",
+        buf_addf(out, "%sYou are setting the %s to ", out->len ? "\n\n" : "",
                  bucket_field_title(field));
         bucket_values_format(out, &result, field);
         buf_adds(out, ". ");
@@ -251,18 +250,32 @@ static void add_consequences(struct buf *out, const struct bucket_values *wanted
     }
 }
 
+/* Appends a sentence for each rule, statement or ACL of another client that the changes remove. */
+static void add_losses(struct buf *out, const struct bucket_values *wanted,
+                       const struct bucket_page *present)
+{
+    SCOPED_BUF rules = {}, public = {};
+    for (enum bucket_field field = 0; field < BUCKET_FIELDS; field++)
+        if (wanted->has[field])
+            page_describe_replaced(&rules, present, field, wanted);
+
+    page_setting_value(&public, present, BUCKET_PUBLIC);
+    if (wanted->has[BUCKET_PUBLIC] && !wanted->public_downloads && !strcmp(public.data, "partly"))
+        buf_adds(&rules, "Clients without an access key lose the downloads that the bucket's "
+                         "policy and ACLs allow.\n");
+
+    if (rules.len)
+        buf_addf(out, "%s%.*s", out->len ? "\n\n" : "", (int)rules.len - 1, rules.data);
+}
+
 /* Returns whether the user has accepted these consequences. Otherwise, it renders the question. */
 static bool check_accepted(struct visit *visit, const char *bucket, const struct buf *consequences)
 {
-    SCOPED_BUF title = {}, cancel_url = {};
+    SCOPED_BUF title = {};
     buf_addf(&title, "Change the bucket %s?", bucket);
-    buf_adds(&cancel_url, "/bucket");
-    url_put_text(&cancel_url, "prefix", visit->key);
 
-    const struct question question = {.title = buf_text(&title),
-                                      .consequence = buf_text(consequences),
-                                      .button = "Save changes",
-                                      .cancel_url = buf_text(&cancel_url)};
+    const struct question question = {
+        .title = buf_text(&title), .consequence = buf_text(consequences), .button = "Save changes"};
     if (visit_has_accepted(visit, &question))
         return true;
 
@@ -289,12 +302,17 @@ static void save_edits(struct visit *visit, const char *bucket, const struct buc
         refuse_edits(visit, present, 409, &problem);
         return;
     }
+    if (visit_wants_form(visit)) {
+        page_bucket(&visit->page, present);
+        return;
+    }
     if (!parse_edits(present->edits, &wanted, &problem)) {
         refuse_edits(visit, present, 400, &problem);
         return;
     }
 
     add_consequences(&consequences, &wanted, &present->values);
+    add_losses(&consequences, &wanted, present);
     if (consequences.len && present->may.settings && !check_accepted(visit, bucket, &consequences))
         return;
 
@@ -402,20 +420,37 @@ static int change_policy(struct client *client, struct bucket_policy *policy,
     return client_status(client) / 100 == 4 ? client_status(client) : 502;
 }
 
+/* Shows the editor again, with the template that the user has chosen. It keeps the digest of the
+ * policy that the editor began with. */
+static void switch_template(struct visit *visit, struct bucket_policy *policy,
+                            struct policy_draft *draft)
+{
+    char choice[sizeof draft->template_name];
+    (void)visit_parameter(visit, "use", choice, sizeof choice);
+    policy->is_hidden = !*policy->digest;
+    page_policy_switch(draft, choice, policy->bucket);
+    page_bucket_policy(&visit->page, policy, draft);
+}
+
 void route_change_bucket_policy(struct visit *visit)
 {
     struct bucket_policy policy = {};
-    SCOPED_BUF document = {}, problem = {};
+    SCOPED_BUF document = {}, own_text = {}, problem = {};
     bool removes = visit_has(visit, "remove");
     (void)visit_parameter(visit, "was", policy.digest, sizeof policy.digest);
-    if (!parse_bucket(visit, policy.bucket) || !visit_long_field(visit, "document", &document))
+    if (!parse_bucket(visit, policy.bucket) || !visit_long_field(visit, "document", &document) ||
+        !visit_long_field(visit, POLICY_OWN_TEXT, &own_text))
         return;
 
-    struct policy_draft draft = {};
+    struct policy_draft draft = {.own_text = own_text.data};
     (void)visit_parameter(visit, "template", draft.template_name, sizeof draft.template_name);
     if (strcmp(draft.template_name, "public") == 0)
         page_policy_trim_folder(&document, policy.bucket);
     draft.document = buf_text(&document);
+    if (visit_wants_form(visit)) {
+        switch_template(visit, &policy, &draft);
+        return;
+    }
 
     int status = change_policy(visit->session.client, &policy, removes ? NULL : &document,
                                &draft.is_stale, &problem);

@@ -51,6 +51,13 @@ function showState(tone, text, stale = false) {
   if (stale) document.title = "Not live · larder";
 }
 
+// Returns whether a reload would forget uploads, ticks or typed text.
+function hasEntries() {
+  const isEdited = input => input.type === "checkbox" ? input.checked !== input.defaultChecked
+    : input.value !== input.defaultValue;
+  return document.getElementById("uploads") || [...main.querySelectorAll("input")].some(isEdited);
+}
+
 // Returns false if the page must not be refreshed again, because its search has become long.
 async function refresh() {
   const late = setTimeout(showState, LATE_MS, "care", "waiting for the master", true);
@@ -58,8 +65,8 @@ async function refresh() {
     const response = await fetch(location.href, {signal: AbortSignal.timeout(GIVE_UP_MS)});
     const page = new DOMParser().parseFromString(await response.text(), "text/html");
     if (page.getElementById("sign-in")) {
-      if (!document.getElementById("uploads")) return location.reload();
-      showState("bad", "sign in again in another tab", true); // A reload would forget the uploads.
+      if (!hasEntries()) return location.reload();
+      showState("bad", "sign in again in another tab", true);
       return true;
     }
     keepingTicks(() => update(main, page.querySelector("main")));

@@ -39,4 +39,44 @@ document.addEventListener("keydown", event => {
 const newName = document.querySelector("#rename [name=name]");
 newName?.setSelectionRange(0, newName.value.replace(/(.)\.\w+$/, "$1").length);
 
-document.querySelector("[data-continue] form, form[data-continue]")?.submit();
+const RETRY_MS = 3000;
+const nextRound = () => document.querySelector("[data-continue] form, form[data-continue]");
+
+// Sends a form without leaving the page. Returns undefined if the console has not responded.
+async function fetchRound(form) {
+  try {
+    const body = new URLSearchParams(new FormData(form));
+    const response = await fetch(form.getAttribute("action"), {method: "POST", body});
+    if (!response.headers.has("Larder-Console")) return undefined; // A proxy has responded.
+    return {response, page: new DOMParser().parseFromString(await response.text(), "text/html")};
+  } catch {
+    return undefined;
+  }
+}
+
+// Sends one round after the other. If the browser sent the forms itself, a restart of the store would
+// leave only the browser's error page, which cannot say that the work is unfinished.
+async function continueRounds() {
+  for (let form; (form = nextRound());) {
+    const unfinished = document.getElementById("unfinished");
+    const {response, page} = await fetchRound(form) ?? {};
+    if (!response) {
+      if (unfinished.hidden) unfinished.after(Object.assign(document.createElement("p"),
+        {textContent: "The console does not respond. This page continues when it is back."}));
+      unfinished.hidden = false;
+      await new Promise(resolve => setTimeout(resolve, RETRY_MS));
+      continue;
+    }
+    if (response.redirected) return location.replace(response.url);
+
+    // Keep the explanation above a failure that has none, such as the sign-in page.
+    const hasFailed = !response.ok && (response.status !== 409 || !unfinished.hidden);
+    for (const part of ["header", "main"]) document.querySelector(part).replaceWith(page.querySelector(part));
+    document.title = page.title;
+    if (hasFailed && !document.getElementById("problem")) {
+      Object.assign(unfinished, {id: "problem", className: "care", hidden: false});
+      document.querySelector("main").prepend(unfinished);
+    }
+  }
+}
+continueRounds();

@@ -62,14 +62,15 @@ void page_add_groups(struct buf *out, const struct json *list)
     struct group_list all = {};
     group_list_read(&all, list);
 
-    html(out, "<section id=groups><h2>Groups</h2><div class='card stacked'><table>");
+    html(out, "<section id=groups><div class=heading><h2>Groups</h2><a class=button "
+              "href=/group>New group</a></div><div class='card stacked'>");
     if (all.count)
-        html(out, "<thead><tr><th>Name<th class=text>Members<th class=text>Policies<th "
-                  "aria-label=Actions><tbody>");
+        html(out, "<table><thead><tr><th>Name<th class=text>Members<th "
+                  "class=text>Policies<th><span class=unseen>Actions</span><tbody>");
     for (size_t i = 0; i < all.count; i++)
         add_row(out, &all.groups[i]);
-    html(out, "<tr><td colspan=4><a class=button href=/group>New "
-              "group</a></table></div></section>\n");
+    html(out, all.count ? "</table>" : "<p class=empty>No groups yet.</p>");
+    html(out, "</div></section>\n");
     wire_memory_free(&all.memory);
 }
 

@@ -115,6 +115,11 @@ static void apply(struct visit *visit, struct group_list *all, struct group *was
     else
         change.action = GROUP_ADD;
 
+    if (visit_wants_form(visit)) {
+        page_group(&visit->page, all->memory.json, wanted, change.action == GROUP_ADD ? NULL : was);
+        return;
+    }
+
     if (change.action == GROUP_ADD && group_list_find(all, change.name))
         buf_adds(&why, "a group with this name already exists. Choose another name");
     else

@@ -47,8 +47,12 @@ void route_add_access_key(struct visit *visit);
 void route_rotate_access_key(struct visit *visit);
 void route_remove_access_key(struct visit *visit);
 void route_edit_access_key(struct visit *visit);
+
+/* --- policy_routes.c --- */
+
 /* GET /policy shows the policy `name`, or a form that starts from `template`. POST /policy adds a
- * policy, unless it has `replace` or `remove`. */
+ * policy, unless it has `replace`, `remove` or `reset`. Like POST /bucket-policy, it only
+ * switches the editor's template if it has `use`. */
 void route_policy(struct visit *visit);
 void route_change_policy(struct visit *visit);
 
@@ -111,8 +115,10 @@ void route_rename(struct visit *visit);
 /* GET /versions?key=&start= shows one page of an object's versions. */
 void route_versions(struct visit *visit);
 /* GET /deleted?prefix=&start= shows the keys of a folder whose newest version is a delete
- * marker. */
+ * marker. It takes `filter` and `subfolders` like GET /keys. */
 void route_deleted(struct visit *visit);
+/* Redirects from the form with the filter to the filtered page. */
+void route_filter_deleted(struct visit *visit);
 /* POST /restore?key=&version=&newest= brings back a version, or the previous one if `version` is
  * empty. It responds with 409 unless `newest`, which the user saw, is still the newest version. */
 void route_restore(struct visit *visit);
@@ -162,6 +168,8 @@ void route_delete_selected(struct visit *visit);
 void sign_in(struct visit *visit);
 /* Handles POST /sign-out. */
 void sign_out(struct visit *visit);
+/* GET /held-form offers to send the form that has led to the sign-in. */
+void route_held_form(struct visit *visit);
 
 /* Returns whether the browser has the cookie of a console whose URL has a token. Otherwise it
  * responds itself: with that cookie if the request is for that URL, or else with a refusal. */

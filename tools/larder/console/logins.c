@@ -12,6 +12,7 @@
 struct slot {
     uint64_t expires_ms; /* The slot is free from this time on. */
     struct login login;
+    struct buf held_form;
 };
 
 struct logins {
@@ -28,8 +29,12 @@ struct logins *logins_new(void)
 
 void logins_free(struct logins *logins)
 {
-    if (logins)
-        (void)pthread_mutex_destroy(&logins->lock);
+    if (!logins)
+        return;
+
+    for (size_t i = 0; i < LOGINS_MAX; i++)
+        buf_free(&logins->slots[i].held_form);
+    (void)pthread_mutex_destroy(&logins->lock);
     free(logins);
 }
 
@@ -80,6 +85,7 @@ bool logins_add(struct logins *logins, struct login *login, uint64_t now_ms)
 
     SCOPED_LOCK(&logins->lock);
     struct slot *slot = choose_slot(logins, owner_of(login), now_ms);
+    buf_free(&slot->held_form);
     *slot = (struct slot){.expires_ms = expires_ms, .login = *login};
     return true;
 }
@@ -107,6 +113,28 @@ void logins_remove(struct logins *logins, const char id[SHA256_HEX])
 {
     SCOPED_LOCK(&logins->lock);
     struct slot *slot = find_slot(logins, id);
+    if (!slot)
+        return;
+
+    buf_free(&slot->held_form);
+    explicit_bzero(slot, sizeof *slot);
+}
+
+void logins_hold_form(struct logins *logins, const char id[SHA256_HEX], const char *form)
+{
+    SCOPED_LOCK(&logins->lock);
+    struct slot *slot = find_slot(logins, id);
+    if (!slot)
+        return;
+
+    buf_clear(&slot->held_form);
+    buf_adds(&slot->held_form, form);
+}
+
+void logins_add_held_form(struct logins *logins, const char id[SHA256_HEX], struct buf *form)
+{
+    SCOPED_LOCK(&logins->lock);
+    const struct slot *slot = find_slot(logins, id);
     if (slot)
-        explicit_bzero(slot, sizeof *slot);
+        buf_adds(form, buf_text(&slot->held_form));
 }

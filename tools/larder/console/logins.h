@@ -37,5 +37,11 @@ void logins_free(struct logins *logins); /* Accepts NULL. */
                                struct login *found);
 void logins_remove(struct logins *logins, const char id[SHA256_HEX]);
 
+/* Keeps a copy of a form, as "PATH?FIELDS", until the login ends. The user has sent that form after
+ * an earlier login had ended. */
+void logins_hold_form(struct logins *logins, const char id[SHA256_HEX], const char *form);
+/* Appends that form, if the login has one. */
+void logins_add_held_form(struct logins *logins, const char id[SHA256_HEX], struct buf *form);
+
 /* Generates a random token. Returns false and sets errno on failure. */
 [[nodiscard]] bool login_random_token(char token[SHA256_HEX + 1]);

@@ -7,7 +7,6 @@
 #include "common/base/lock.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
-#include "tools/larder/console/html.h"
 #include "tools/larder/console/routes.h"
 #include "tools/larder/console/visit.h"
 
@@ -39,8 +38,8 @@ static struct {
  * signing out responds with cookies, so those forms do not count. */
 static bool must_act_once(const struct visit *visit)
 {
-    return visit->request->method == HTTP_POST && visit_has(visit, HTML_FORM_ID) &&
-           !text_is_one_of("/keys|/zip|/sign-in|/sign-in/start|/sign-out",
+    return visit_is_form(visit) && !visit_wants_form(visit) &&
+           !text_is_one_of("/keys|/deleted|/zip|/sign-in|/sign-in/start|/sign-out",
                            buf_text(&visit->request->path));
 }
 

@@ -26,9 +26,10 @@ static void begin_document(struct console_page *page, const char *title, const c
          title);
     if (next_url)
         html(&page->out, "<meta http-equiv=refresh content='0;url=$t'>", next_url);
+    html(&page->out, "<header>");
     if (page->has_filter)
         html(&page->out, "<a id=skip class=button href=#search>Skip to the filter</a>");
-    html(&page->out, "<header><b><img src=/icon.svg alt=''>larder</b>");
+    html(&page->out, "<b><img src=/icon.svg alt=''>larder</b>");
 }
 
 static void add_tab(struct console_page *page, enum page_tab tab, const char *path,
@@ -50,8 +51,10 @@ void page_begin(struct console_page *page, const char *title)
         add_tab(page, TAB_OVERVIEW, "/", "Overview");
     add_tab(page, TAB_BUCKETS, "/buckets", "Buckets");
     add_tab(page, TAB_OBJECTS, "/keys", "Objects");
-    if (!page->hides_access_keys)
+    if (!page->hides_access_keys) {
+        add_tab(page, TAB_LINKS, "/links", "Links");
         add_tab(page, TAB_ACCESS_KEYS, "/access-keys", "Access keys");
+    }
     if (!page->hides_overview)
         add_tab(page, TAB_TRAFFIC, "/traffic", "Traffic");
     if (page->has_signed_on)
@@ -61,8 +64,8 @@ void page_begin(struct console_page *page, const char *title)
     if (page->user)
         html(out,
              "<form id=user method=post action=/sign-out><input type=hidden name=token value=$t>"
-             "<span>$t</span> <button>Sign out</button></form>",
-             page->token, page->user);
+             "<span title='$t'>$t</span> <button>Sign out</button></form>",
+             page->token, page->user, page->user);
     html(out, "</header>\n");
 
     if (page->notice)
@@ -72,30 +75,45 @@ void page_begin(struct console_page *page, const char *title)
         html(out, "<p id=problem class=bad role=alert>$s</p>", page->problem);
 }
 
-void page_sign_in(struct console_page *page, const char *problem, const char *next,
-                  bool offers_sign_on)
+void page_sign_in(struct console_page *page, const struct sign_in_page *sign_in)
 {
+    struct buf *out = &page->out;
     begin_document(page, "Sign in", NULL);
-    html(&page->out, "</header>\n<main data-refresh=0>"
-                     "<form id=sign-in class=panel method=post action=/sign-in><h1>Sign in</h1>");
-    if (problem)
-        html(&page->out, "<p class='problem bad' role=alert>$s</p>", problem);
-    html(&page->out,
+    html(out, "</header>\n<main data-refresh=0>"
+              "<form id=sign-in class=panel method=post action=/sign-in><h1>Sign in</h1>");
+    if (sign_in->problem)
+        html(out, "<p class='problem bad' role=alert>$s</p>", sign_in->problem);
+    if (*sign_in->held)
+        html(out,
+             "<p>Your entries are kept, and you can send them after signing in.</p>"
+             "<input type=hidden name=held value='$t'>",
+             sign_in->held);
+    html(out,
          "<label>Access key<input name=access-key autocomplete=username autocapitalize=none "
          "spellcheck=false required autofocus></label>"
          "<label>Secret key<input name=secret-key type=password autocomplete=current-password "
-         "required></label><button class='primary busy'>Sign in</button>"
+         "required></label><button class=primary>Sign in</button>"
          "<input type=hidden name=next value='$t'>",
-         next);
+         sign_in->next);
+    if (!sign_in->offers_sign_on) {
+        html(out, "</form></main>\n");
+        return;
+    }
 
-    /* The second button has its own form, so that it does not send the fields above. */
-    if (offers_sign_on)
-        html(&page->out,
-             "<button id=sign-on form=sign-on-form>Sign in with single sign-on</button>"
-             "</form><form id=sign-on-form method=post action=/sign-in/start>"
-             "<input type=hidden name=next value='$t'>",
-             next);
-    html(&page->out, "</form></main>\n");
+    /* The second button has its own form, so that it does not send the fields above. A form cannot
+     * travel to the issuer and back, so it stays in this tab. */
+    html(out,
+         "<button id=sign-on form=sign-on-form>Sign in with single sign-on</button></form>"
+         "<form id=sign-on-form method=post action=/sign-in/start$t>"
+         "<input type=hidden name=next value='$t'></form>",
+         *sign_in->held ? " target=_blank" : "", sign_in->next);
+    if (*sign_in->held)
+        html(out,
+             "<form id=resume class=panel method=post action=/sign-in><p>Single sign-on opens "
+             "another tab. When you have signed in there, continue here.</p>"
+             "<input type=hidden name=held value='$t'><button>Continue</button></form>",
+             sign_in->held);
+    html(out, "</main>\n");
 }
 
 void page_forward(struct console_page *page, const char *url)
@@ -178,10 +196,22 @@ void page_add_was(struct console_page *page, const char *stored)
 
 void page_add_copyable(struct buf *out, const char *label, const char *text)
 {
-    html(out,
-         "<div class=copy><label>$t<input readonly autocomplete=off value='$t'></label>"
-         "<button aria-label='Copy $t'>Copy</button></div>",
-         label, text, label);
+    /* These rows fit a phone. They matter only if the browser cannot size the field by its text. */
+    enum { COLUMNS = 24, ROWS_MAX = 8 };
+    uint64_t rows = strlen(text) / COLUMNS + 1;
+    html(
+        out,
+        "<div class=copy><label>$t<textarea readonly autocomplete=off rows=$i>$t</textarea></label>"
+        "<button aria-label='Copy $t'>Copy</button></div>",
+        label, rows < ROWS_MAX ? rows : ROWS_MAX, text, label);
+}
+
+void page_add_progress(struct console_page *page, const char *unfinished)
+{
+    html(&page->out,
+         "<progress class=busy aria-label=Progress></progress>"
+         "<p id=unfinished class='problem care' role=alert hidden>$t</p>",
+         unfinished);
 }
 
 void page_add_back(struct console_page *page)

@@ -33,6 +33,7 @@ enum page_tab {
     TAB_OVERVIEW,
     TAB_BUCKETS,
     TAB_OBJECTS,
+    TAB_LINKS,
     TAB_ACCESS_KEYS,
     TAB_TRAFFIC,
     TAB_MY_KEY
@@ -50,8 +51,8 @@ struct console_page {
     const char *notice;  /* A confirmation of the last action, or NULL. */
     const char *problem; /* Why the form on this page was not accepted, or NULL. */
     const char *user;    /* The access key or the name of the user who has signed in, or NULL. */
-    /* The query of the search to which a deletion returns, with its '?'. It is empty if there is no
-     * search. Links and forms pass it on in the parameter "back". */
+    /* The query of the list to which a deletion returns, with its '?'. It is empty for the first
+     * page of a plain folder. Links and forms pass it on in the parameter "back". */
     char back[BACK_SIZE];
     bool has_filter;                        /* The page begins with a link to its filter. */
     bool has_signed_on;                     /* The user has come through single sign-on. */
@@ -85,11 +86,16 @@ void page_add_digest(struct console_page *page, const char *name, const char *te
 void page_add_was(struct console_page *page, const char *stored);
 /* This field has the digest of the consequence that a question has stated. */
 #define PAGE_ASKED "asked"
+/* This parameter asks for the form again, with its entries; see visit_wants_form(). */
+#define PAGE_REVISE "revise"
 /* This field has the digest of the ETag of the object that a page has shown. */
 #define PAGE_WAS_OBJECT "was-object"
+/* Appends the progress bar of work that takes several requests. forms.js shows the text
+ * `unfinished` if that work is interrupted. */
+void page_add_progress(struct console_page *page, const char *unfinished);
 /* Appends a read-only field with a button that copies it. */
 void page_add_copyable(struct buf *out, const char *label, const char *text);
-/* Appends the parameter "back" to a URL that has a query, if the page belongs to a search. */
+/* Appends the parameter "back" to a URL that has a query, if the page has one. */
 void page_add_back(struct console_page *page);
 /* Appends the form for the ticked rows of a folder. It is shown only while there are any. It has a
  * button for `action` unless that is NULL. */
@@ -98,10 +104,15 @@ void page_add_selection(struct console_page *page, const char *action, const cha
 
 void page_overview(struct console_page *page, const struct survey *survey);
 void page_error(struct console_page *page, const char *title, const char *text);
-/* `problem` says why the user is asked to sign in again, and may be NULL. `next` is the page to
- * show afterwards, or "". */
-void page_sign_in(struct console_page *page, const char *problem, const char *next,
-                  bool offers_sign_on);
+
+struct sign_in_page {
+    const char *problem; /* Why the user is asked to sign in again, or NULL. */
+    const char *next;    /* The page to show afterwards, or "". */
+    const char *held;    /* A form to offer again afterwards, as "PATH?FIELDS", or "". */
+    bool offers_sign_on;
+};
+
+void page_sign_in(struct console_page *page, const struct sign_in_page *sign_in);
 /* Renders a page from which the browser continues to `url` at once, during a single sign-on. */
 void page_forward(struct console_page *page, const char *url);
 
@@ -113,6 +124,10 @@ bool page_read_key(const struct json *json, const char *prefix, struct key *key)
 /* Appends a link for each folder in `prefix`. Returns the length of `prefix` through its last
  * slash. */
 size_t page_add_folders(struct buf *out, const char *prefix);
+
+/* Appends the form that filters a list. `path` is the list's page. */
+void page_add_filter(struct console_page *page, const char *path, const struct folder_view *view,
+                     const char *label);
 
 /* Returns whether the bucket has versions, or the access key may not find that out. */
 bool page_may_have_versions(enum bucket_versioning versioning);
@@ -168,8 +183,13 @@ struct version_page {
     struct json *list; /* The response to ?list&versions. */
     struct json *live; /* A listing of current objects, from the first folder in `list`, or NULL. */
     struct shown_links links;
+    /* Among deleted objects, the user can search like in a folder (struct folder_view). */
+    char filter[FIELD_SIZE];
+    bool subfolders;
 };
 
+/* Returns whether a listed version is the delete marker of an object that the filter matches. */
+bool page_shows_deleted(const struct version_page *versions, const struct json *entry);
 void page_add_versions(struct console_page *page, const struct version_page *versions);
 void page_versions(struct console_page *page, const struct version_page *versions);
 void page_deleted(struct console_page *page, const struct version_page *versions);
@@ -233,7 +253,10 @@ void page_buckets(struct console_page *page, const struct bucket_list *list,
 void page_bucket(struct console_page *page, const struct bucket_page *bucket);
 /* Appends a setting's present value as its form field shows it. */
 void page_setting_value(struct buf *out, const struct bucket_page *bucket, enum bucket_field field);
-/* Returns the name of a setting's form field. */
+/* Appends a line for each rule of another client that the wanted value changes or removes. */
+void page_describe_replaced(struct buf *out, const struct bucket_page *bucket,
+                            enum bucket_field field, const struct bucket_values *wanted);
+/* Returns the name of a setting's form field, or NULL if the form does not have it. */
 const char *page_setting_name(enum bucket_field field);
 
 /* --- Access keys (access_key_pages.c) --- */
@@ -268,9 +291,12 @@ void page_secret_key(struct console_page *page, const char *name, const char *se
     "Nothing was changed, because the policy has changed since you opened this page. Check the "   \
     "present policy, and then try again."
 
+#define POLICY_OWN_TEXT "own" /* This choice among the templates returns to the user's text. */
+
 /* What an editor starts from. Only a policy that does not exist yet can start from a template. */
 struct policy_draft {
     const char *document;   /* The stored or the refused text, or NULL to use a template. */
+    const char *own_text;   /* The user's text that a template has replaced, or NULL. */
     char template_name[16]; /* If there is no such template, the first one is used. */
     bool is_stale;          /* The stored policy differs from the one that the user has edited. */
 };
@@ -282,10 +308,19 @@ struct bucket_policy {
     bool is_hidden;              /* The access key may not read the policy. */
 };
 
-/* Shows the form for a policy of access keys. `stored` is its entry in the master's list of
+/* Shows the form for a policy of access keys. `stored` is its entry in `list`, the master's list of
  * accounts, or NULL for a new policy. */
-void page_policy(struct console_page *page, const struct json *stored, const char *name,
-                 const struct policy_draft *draft);
+void page_policy(struct console_page *page, const struct json *list, const struct json *stored,
+                 const char *name, const struct policy_draft *draft);
+/* Appends a document that the master has stored on one line, with a line for each member. */
+void page_policy_indent(struct buf *out, const char *document);
+/* Returns whether a stored policy replaces the built-in policy of its name with another text. */
+bool page_policy_is_changed(const struct json *stored);
+/* Appends the access keys and groups that have the policy, separated by commas. */
+void page_policy_add_holders(struct buf *out, const struct json *list, const char *name);
+/* Replaces the draft's document with the template or text that the user has chosen, and keeps an
+ * edited document in `own_text`. `bucket` is NULL for the policy of access keys. */
+void page_policy_switch(struct policy_draft *draft, const char *choice, const char *bucket);
 void page_bucket_policy(struct console_page *page, const struct bucket_policy *policy,
                         const struct policy_draft *draft);
 /* Asks whether to remove a bucket's policy. */

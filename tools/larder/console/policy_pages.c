@@ -1,9 +1,12 @@
 /* This file renders the editors for the policies of access keys and buckets, and their
  * templates. */
+#include <stdio.h>
 #include <string.h>
 
+#include "common/access/accounts/account_details.h"
 #include "common/access/accounts/rename_warning.h"
 #include "common/base/json.h"
+#include "tools/larder/console/group_pages.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
 
@@ -100,7 +103,58 @@ void page_policy_trim_folder(struct buf *document, const char *bucket)
     buf_adds(document, buf_text(&trimmed));
 }
 
-/* Appends a link for each template, and returns the chosen template. If the editor already has a
+/* Appends a template's document. Unless `bucket` is NULL, its name replaces the BUCKET
+ * placeholder. */
+static void fill_template(struct buf *out, const struct policy_template *template,
+                          const char *bucket)
+{
+    const char *document = template->document;
+    for (const char *found; bucket && (found = strstr(document, BUCKET));) {
+        buf_addf(out, "%.*s%s", (int)(found - document), document, bucket);
+        document = found + strlen(BUCKET);
+    }
+    buf_adds(out, document);
+}
+
+static bool is_template(const char *document, const char *bucket)
+{
+    for (const struct policy_template *at = bucket ? for_buckets : for_access_keys; at->name;
+         at++) {
+        SCOPED_BUF text = {};
+        fill_template(&text, at, bucket);
+        if (strcmp(document, text.data) == 0)
+            return true;
+    }
+    return false;
+}
+
+void page_policy_switch(struct policy_draft *draft, const char *choice, const char *bucket)
+{
+    const char *typed = draft->document;
+    if (!*choice)
+        return;
+
+    /* Returning to the user's text swaps it with the editor's, so that neither is lost. */
+    bool returns = strcmp(choice, POLICY_OWN_TEXT) == 0;
+    draft->document = returns ? draft->own_text : NULL;
+    if (*typed && !is_template(typed, bucket))
+        draft->own_text = typed;
+    else if (returns)
+        draft->own_text = NULL;
+    (void)snprintf(draft->template_name, sizeof draft->template_name, "%s", choice);
+}
+
+/* Appends a button that shows the editor again with another text. */
+static void add_choice(struct buf *out, const char *bucket, const char *name, const char *label,
+                       bool is_chosen)
+{
+    html(out, "<button formnovalidate formaction='");
+    html(out, bucket ? "/bucket-policy?prefix=/$u/&amp;" : "/policy?", bucket);
+    html(out, PAGE_REVISE "&amp;use=$u' aria-current=$t>$t</button> ", name,
+         is_chosen ? "true" : "false", label);
+}
+
+/* Appends a button for each template, and returns the chosen template. If the editor already has a
  * document, it returns NULL. `bucket` is NULL for the policy of access keys. */
 static const struct policy_template *add_templates(struct buf *out, const char *bucket,
                                                    const struct policy_draft *draft)
@@ -111,14 +165,16 @@ static const struct policy_template *add_templates(struct buf *out, const char *
         if (strcmp(at->name, draft->template_name) == 0)
             chosen = at;
 
-    html(out, "<div id=templates>Start from a template<nav aria-label=Templates>");
-    for (const struct policy_template *at = all; at->name; at++) {
-        html(out, bucket ? "<a href='/bucket-policy?prefix=/$u/&amp;" : "<a href='/policy?",
-             bucket);
-        html(out, "template=$u' aria-current=$t>$t</a> ", at->name, at == chosen ? "page" : "false",
-             at->label);
+    /* The Enter key presses a form's first button, which must save the policy. */
+    html(out, "<button hidden>Save</button><div id=templates role=group aria-label=Templates>"
+              "Start from a template<p>");
+    for (const struct policy_template *at = all; at->name; at++)
+        add_choice(out, bucket, at->name, at->label, at == chosen);
+    if (draft->own_text) {
+        add_choice(out, bucket, POLICY_OWN_TEXT, "Your earlier text", false);
+        html(out, "<input type=hidden name=" POLICY_OWN_TEXT " value='$j'>", draft->own_text);
     }
-    html(out, "</nav>");
+    html(out, "</p>");
 
     if (chosen)
         html(out, "<small>$t Fill in each word that begins with " PLACEHOLDER ".</small>",
@@ -127,21 +183,92 @@ static const struct policy_template *add_templates(struct buf *out, const char *
     return chosen;
 }
 
-/* Appends the editor's text field. Unless `bucket` is NULL, its name replaces the BUCKET
- * placeholder. */
-static void add_document(struct buf *out, const char *document, const char *bucket)
+/* Appends the editor's text field, with the chosen template, or else with the draft's document. */
+static void add_document(struct buf *out, const struct policy_draft *draft,
+                         const struct policy_template *chosen, const char *bucket)
 {
     SCOPED_BUF text = {};
-    for (const char *found; bucket && (found = strstr(document, BUCKET));) {
-        buf_addf(&text, "%.*s%s", (int)(found - document), document, bucket);
-        document = found + strlen(BUCKET);
-    }
-    buf_adds(&text, document);
+    if (chosen)
+        fill_template(&text, chosen, bucket);
+    else
+        buf_adds(&text, draft->document);
 
     html(out,
          "<label>Document (JSON)<textarea name=document rows=20 required "
          "spellcheck=false>\n$j</textarea></label>",
          buf_text(&text));
+}
+
+/* --- Stored policies --- */
+
+/* Returns the length of the JSON string at `text`, including its quotes. */
+static size_t string_length(const char *text)
+{
+    size_t len = 1;
+    while (text[len] != '"')
+        len += text[len] == '\\' ? 2 : 1;
+    return len + 1;
+}
+
+void page_policy_indent(struct buf *out, const char *document)
+{
+    SCOPED_JSON *json = json_parse(document, strlen(document), NULL);
+    if (!json) {
+        buf_adds(out, document);
+        return;
+    }
+
+    int depth = 0;
+    for (const char *at = document; *at; at++) {
+        if (*at == '"') {
+            size_t len = string_length(at);
+            buf_add(out, at, len);
+            at += len - 1;
+        } else if (strchr("{[", *at) && strchr("}]", at[1])) {
+            buf_add(out, at++, 2);
+        } else if (strchr("{[,", *at)) {
+            depth += *at != ',';
+            buf_addf(out, "%c\n%*s", *at, 2 * depth, "");
+        } else if (strchr("}]", *at)) {
+            depth--;
+            buf_addf(out, "\n%*s%c", 2 * depth, "", *at);
+        } else if (*at == ':') {
+            buf_adds(out, ": ");
+        } else if (!strchr(" \t\r\n", *at)) {
+            buf_addc(out, *at);
+        }
+    }
+    buf_addc(out, '\n');
+}
+
+bool page_policy_is_changed(const struct json *stored)
+{
+    const char *builtin = builtin_policy(string_member(stored, "policy"));
+    return builtin && strcmp(builtin, string_member(stored, "document")) != 0;
+}
+
+void page_policy_add_holders(struct buf *out, const struct json *list, const char *name)
+{
+    enum { HOLDERS_SHOWN = 20 };
+    const struct json *accounts = json_member(list, "accounts");
+    struct group_list all = {};
+    size_t count = 0;
+
+    group_list_read(&all, list);
+    for (struct group *group = all.groups; group < all.groups + all.count; group++) {
+        group_sort_names(group);
+        if (group_names_have(&group->policies, name) && ++count <= HOLDERS_SHOWN)
+            buf_addf(out, "%sthe group %s", count > 1 ? ", " : "", group->name);
+    }
+    wire_memory_free(&all.memory);
+
+    for (size_t i = 0; i < json_count(accounts); i++) {
+        const struct json *account = json_item(accounts, i);
+        if (json_has_text(json_member(account, "policies"), name) && ++count <= HOLDERS_SHOWN)
+            buf_addf(out, "%s%s", count > 1 ? ", " : "", string_member(account, "access_key"));
+    }
+    if (count > HOLDERS_SHOWN)
+        buf_addf(out, " and %zu more", count - HOLDERS_SHOWN);
 }
 
 /* --- The editors --- */
@@ -153,10 +280,11 @@ static void add_present(struct buf *out, const char *document)
          document);
 }
 
-void page_policy(struct console_page *page, const struct json *stored, const char *name,
-                 const struct policy_draft *draft)
+void page_policy(struct console_page *page, const struct json *list, const struct json *stored,
+                 const char *name, const struct policy_draft *draft)
 {
     struct buf *out = &page->out;
+    SCOPED_BUF present = {}, holders = {};
 
     page_begin(page, "Policy");
     html(out,
@@ -165,8 +293,10 @@ void page_policy(struct console_page *page, const struct json *stored, const cha
          stored ? "?replace" : "", page->token, stored ? "Policy" : "New policy");
     if (stored)
         page_add_was(page, string_member(stored, "document"));
-    if (draft->is_stale)
-        add_present(out, stored ? string_member(stored, "document") : "The policy was removed.");
+    if (draft->is_stale) {
+        page_policy_indent(&present, string_member(stored, "document"));
+        add_present(out, stored ? buf_text(&present) : "The policy was removed.");
+    }
 
     const struct policy_template *chosen = NULL;
     if (!stored)
@@ -174,8 +304,11 @@ void page_policy(struct console_page *page, const struct json *stored, const cha
     html(out,
          "<label>Name<input name=name value='$t' $t autocapitalize=none autocomplete=off></label>",
          name, stored ? "readonly" : "required");
-    add_document(out, chosen ? chosen->document : draft->document, NULL);
+    add_document(out, draft, chosen, NULL);
 
+    page_policy_add_holders(&holders, list, name);
+    if (stored && holders.len)
+        html(out, "<p id=holders>This policy applies to: $t.</p>", holders.data);
     if (json_member(stored, "error"))
         html(out, "<p class='problem bad'>$s.</p>", string_member(stored, "error"));
     if (json_member(stored, "ignored"))
@@ -189,8 +322,11 @@ void page_policy(struct console_page *page, const struct json *stored, const cha
 
     html(out, "<p class=buttons><a href=/access-keys>Cancel</a> <button class='primary busy'>Save "
               "policy</button>");
+    if (page_policy_is_changed(stored))
+        html(out, " <button class=aside formaction='/policy?reset' formnovalidate>Reset</button>");
     if (!json_bool(json_member(stored, "builtin"), true))
-        html(out, " <button formaction='/policy?remove'>Remove</button>");
+        html(out,
+             " <button class=aside formaction='/policy?remove' formnovalidate>Remove</button>");
     html(out, "</p></form></main>\n");
 }
 
@@ -217,7 +353,7 @@ void page_bucket_policy(struct console_page *page, const struct bucket_policy *p
     const struct policy_template *chosen = NULL;
     if (!policy->document.len)
         chosen = add_templates(out, bucket, draft);
-    add_document(out, chosen ? chosen->document : draft->document, chosen ? bucket : NULL);
+    add_document(out, draft, chosen, bucket);
     html(out, "<input type=hidden name=template value='$t'>",
          chosen ? chosen->name : draft->template_name);
 

@@ -10,7 +10,8 @@
  *
  * The table `routes` lists the other pages and forms.
  *
- * Every request other than a GET, except for signing in, must carry the CSRF token of the page.
+ * Every request other than a GET, except for signing in and out, must carry the CSRF token of the
+ * page.
  *
  * The table `changes` lists the actions. Keys are passed in the query, because browsers would
  * resolve "." and ".." in a path.
@@ -189,9 +190,9 @@ static const struct {
     {HTTP_POST, TAB_OBJECTS, "/share", route_share},
     {HTTP_GET, TAB_OBJECTS, "/add-link", route_ask_for_link},
     {HTTP_POST, TAB_OBJECTS, "/add-link", route_add_link},
-    {HTTP_GET, TAB_ACCESS_KEYS, "/links", route_links},
-    {HTTP_GET, TAB_ACCESS_KEYS, "/revoke-link", route_confirm_revoke_link},
-    {HTTP_POST, TAB_ACCESS_KEYS, "/revoke-link", route_revoke_link},
+    {HTTP_GET, TAB_LINKS, "/links", route_links},
+    {HTTP_GET, TAB_LINKS, "/revoke-link", route_confirm_revoke_link},
+    {HTTP_POST, TAB_LINKS, "/revoke-link", route_revoke_link},
     {HTTP_POST, TAB_OBJECTS, "/upload", edit_begin_upload},
     {HTTP_PUT, TAB_OBJECTS, "/upload", edit_continue_upload},
     {HTTP_POST, TAB_OBJECTS, "/cancel-upload", edit_cancel_upload},
@@ -200,6 +201,7 @@ static const struct {
     {HTTP_POST, TAB_OBJECTS, "/delete-selected", route_delete_selected},
     {HTTP_GET, TAB_OBJECTS, "/versions", route_versions},
     {HTTP_GET, TAB_OBJECTS, "/deleted", route_deleted},
+    {HTTP_POST, TAB_OBJECTS, "/deleted", route_filter_deleted},
     {HTTP_POST, TAB_OBJECTS, "/restore", route_restore},
     {HTTP_POST, TAB_OBJECTS, "/restore-selected", route_restore_selected},
     {HTTP_GET, TAB_OBJECTS, "/restore-folder", route_confirm_restore},
@@ -214,6 +216,7 @@ static const struct {
     {HTTP_GET, TAB_ACCESS_KEYS, "/group", route_group},
     {HTTP_POST, TAB_ACCESS_KEYS, "/group", route_change_group},
     {HTTP_GET, TAB_MY_KEY, "/my-key", route_tools_key},
+    {HTTP_GET, TAB_NONE, "/held-form", route_held_form},
 };
 
 static const char *find_notice(const struct visit *visit)
@@ -226,8 +229,21 @@ static const char *find_notice(const struct visit *visit)
     return NULL;
 }
 
+/* Reads the parameter "back". It becomes part of a Location header, so it is ignored unless it is
+ * a percent-encoded query. */
+static void parse_back(struct visit *visit)
+{
+    static const char allowed[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/%&=";
+    char *back = visit->page.back;
+    if (!visit_parameter(visit, "back", back, sizeof visit->page.back) || *back != '?' ||
+        back[1 + strspn(back + 1, allowed)])
+        *back = 0;
+}
+
 static void route(struct visit *visit)
 {
+    parse_back(visit);
     visit->page.notice = find_notice(visit);
     for (size_t i = 0; i < countof(routes); i++)
         if (is_route(visit, routes[i].method, routes[i].path)) {
@@ -254,6 +270,19 @@ static bool has_token(const struct visit *visit)
     if (!*token && visit_parameter(visit, "token", field, sizeof field))
         token = field;
     return strlen(token) == SHA256_HEX && crypto_equal(token, visit->page.token, SHA256_HEX);
+}
+
+static void refuse_old_token(struct visit *visit)
+{
+    visit->request->status = 403;
+    if (visit_is_form(visit))
+        visit_offer_again(visit, visit_form(visit),
+                          "Nothing was changed, because the page was from an earlier run of the "
+                          "console or an earlier sign-in.");
+    else
+        page_error(&visit->page, "Nothing was changed",
+                   "The page is from an earlier run of the console or an earlier sign-in. Reload "
+                   "it and try again.");
 }
 
 /* Checks who sends the request, and then routes it. */
@@ -284,12 +313,15 @@ static void admit(struct visit *visit)
     if (login && !sign_in_find(visit))
         return;
 
-    if (visit->request->method != HTTP_GET && !has_token(visit))
-        visit_refuse(visit, 403, "Nothing was changed",
-                     "The page is from an earlier run of the console or an earlier sign-in. Reload "
-                     "it and try again.");
-    else if (login && is_route(visit, HTTP_POST, "/sign-out"))
+    /* Signing out needs no token, because it must work on a page from an earlier sign-in too. */
+    if (login && is_route(visit, HTTP_POST, "/sign-out"))
         sign_out(visit);
+    else if (visit->request->has_too_many_fields)
+        visit_refuse(visit, 413, "The form has too many fields",
+                     "Nothing was changed, because the console accepts at most 10,000 fields. Go "
+                     "back, and select fewer items.");
+    else if (visit->request->method != HTTP_GET && !has_token(visit))
+        refuse_old_token(visit);
     else if (!session_begin(visit->console->store, login ? &visit->login.key : NULL,
                             visit->request->peer.data, &visit->session))
         visit_fail(visit, "contact the master");
@@ -308,7 +340,9 @@ static void replace_failed_page(struct visit *visit)
 
     visit->request->status = 503;
     page_error(page, "The page cannot be shown",
-               "The form or the master's response is invalid, or OpenSSL lacks SHA-256.");
+               "The form or the master's response is invalid, or OpenSSL lacks SHA-256. Go back, "
+               "reload the page, and try again. If that fails too, check that the console and "
+               "the master have the same version.");
 }
 
 void routes_respond(void *arg, struct web_request *request)

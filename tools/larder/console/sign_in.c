@@ -15,12 +15,16 @@
 
 #include "common/base/loop.h"
 #include "common/base/text.h"
+#include "common/format/network/query.h"
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
 
 #define COOKIE_NAME "larder-console"
 
-enum { FORM_MAX = 8192, NEXT_SIZE = 4096 };
+#define HELD "held"
+
+/* FORM_MAX does not count a held form. */
+enum { FORM_MAX = 8192, HELD_MAX = 256 * 1024, NEXT_SIZE = 4096 };
 
 static void set_cookie(struct visit *visit, const char *id, unsigned seconds)
 {
@@ -108,14 +112,45 @@ void sign_in_requested_page(const struct visit *visit, struct buf *next)
         buf_adds(next, target);
 }
 
+static bool find_held_field(const struct buf *form, struct parameter *field)
+{
+    for (size_t at = 0; query_next(buf_text(form), form->len, &at, field);)
+        if (text_equals(field->name, field->name_len, HELD))
+            return field->value_len > 0;
+    return false;
+}
+
+/* Appends the form that the user has sent without being signed in, as "PATH?FIELDS". The sign-in
+ * page carries it in a field, so the console stores nothing for a stranger. */
+static void add_held_form(const struct visit *visit, struct buf *held)
+{
+    const struct web_request *request = visit->request;
+    const char *path = buf_text(&request->path);
+    struct parameter field;
+    if (strcmp(path, "/sign-in") == 0 && find_held_field(&request->form, &field)) {
+        buf_add(held, field.value, field.value_len);
+        buf_truncate(held, key_decode_in_place(held->data) ? strlen(held->data) : 0);
+    } else if (visit_is_form(visit) && !text_is_one_of("/sign-in|/sign-out", path)) {
+        buf_addf(held, "%s?%s", path, buf_text(&request->form));
+    }
+
+    if (held->len >= HELD_MAX || !is_own_page(buf_text(held)))
+        buf_clear(held);
+}
+
 void sign_in_ask(struct visit *visit, int status, const char *problem)
 {
-    SCOPED_BUF next = {};
+    SCOPED_BUF next = {}, held = {};
     sign_in_requested_page(visit, &next);
+    add_held_form(visit, &held);
 
     visit->request->status = status;
     visit->page.user = NULL;
-    page_sign_in(&visit->page, problem, buf_text(&next), visit->console->offers_sign_on);
+    page_sign_in(&visit->page,
+                 &(struct sign_in_page){.problem = problem,
+                                        .next = buf_text(&next),
+                                        .held = buf_text(&held),
+                                        .offers_sign_on = visit->console->offers_sign_on});
 }
 
 bool sign_in_find(struct visit *visit)
@@ -220,13 +255,58 @@ static bool check_typed_key(struct visit *visit, bool *valid)
     return check_key(visit, valid);
 }
 
+/* Offers to send a form that add_held_form() has made. */
+static void offer_held_form(struct visit *visit, struct buf *held)
+{
+    SCOPED_BUF fields = {};
+    size_t path_len = strcspn(held->data, "?");
+    buf_adds(&fields, held->data + path_len + (path_len < held->len));
+    buf_truncate(held, path_len);
+    visit_offer_again(visit, (struct repetition){held->data, &fields},
+                      "Nothing was changed, because you were no longer signed in.");
+}
+
+void route_held_form(struct visit *visit)
+{
+    SCOPED_BUF held = {};
+    if (visit->console->logins)
+        logins_add_held_form(visit->console->logins, visit->login.id, &held);
+
+    if (held.len)
+        offer_held_form(visit, &held);
+    else
+        visit_redirect(visit, "/");
+}
+
+/* Leads to the held form, or to the page that the user has asked for. It redirects, so that the
+ * browser does not keep the request with the secret key in its history. */
+static void continue_after_sign_in(struct visit *visit)
+{
+    SCOPED_BUF next = {}, held = {};
+    add_held_form(visit, &held);
+    if (held.len) {
+        logins_hold_form(visit->console->logins, visit->login.id, held.data);
+        visit_redirect(visit, "/held-form");
+        return;
+    }
+
+    sign_in_requested_page(visit, &next);
+    visit_redirect(visit, sign_in_destination(buf_text(&next), !visit->page.hides_overview));
+}
+
+static size_t length_without_held_form(const struct buf *form)
+{
+    struct parameter field;
+    return form->len - (find_held_field(form, &field) ? field.value_len : 0);
+}
+
 static void try_key(struct visit *visit)
 {
     struct login *login = &visit->login;
     struct session *session = &visit->session;
     bool valid = false;
 
-    if (visit->request->form.len > FORM_MAX) {
+    if (length_without_held_form(&visit->request->form) > FORM_MAX) {
         sign_in_ask(visit, 413, "The form is larger than 8 KiB.");
     } else if (!read_word(visit, "access-key", login->key.name) ||
                !read_word(visit, "secret-key", login->key.secret)) {
@@ -239,14 +319,19 @@ static void try_key(struct visit *visit)
     } else if (!valid) {
         sign_in_ask(visit, 403, "The access key or the secret key is wrong.");
     } else if (sign_in_add(visit)) {
-        SCOPED_BUF next = {};
-        sign_in_requested_page(visit, &next);
-        visit_redirect(visit, sign_in_destination(buf_text(&next), !visit->page.hides_overview));
+        continue_after_sign_in(visit);
     }
 }
 
 void sign_in(struct visit *visit)
 {
+    /* The user says that a single sign-on in another tab has succeeded. */
+    if (visit_has(visit, HELD) && !visit_has(visit, "access-key")) {
+        if (sign_in_find(visit))
+            continue_after_sign_in(visit);
+        return;
+    }
+
     if (atomic_fetch_add(&visit->console->sign_ins, 1) < SIGN_INS_MAX)
         try_key(visit);
     else

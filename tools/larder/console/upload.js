@@ -5,10 +5,16 @@ const PIECE = 1024 * 1024; // The console accepts no larger request body.
 const REQUEST_MS = 150_000; // The console accepts no slower piece.
 const PATIENCE_MS = 300_000; // Requests are repeated for this long, or while the browser is offline.
 const RESTARTS = 5; // A file is sent again this often if the console has given up its upload.
+const UNCONFIRMED = "The file may have been stored, but the console's confirmation was lost. " +
+  "Check the list, or retry.";
 const queue = [];
 let failures = []; // The items in the panel that the user can retry.
 let panel;
 let batch; // The counts and choices of the uploads in progress, or undefined if there are none.
+
+// console.css keeps the selection's bar and the focus above the panel.
+const panelSize = new ResizeObserver(() =>
+  document.documentElement.style.setProperty("--uploads", `${panel.offsetHeight}px`));
 
 function element(tag, properties = {}, ...children) {
   const node = Object.assign(document.createElement(tag), properties);
@@ -25,7 +31,7 @@ function showSummary() {
   const parts = counts.map(([word, n]) => `${n} ${word}`);
   if (queue.length) parts.push(`${queue.length} to go`);
   panel.querySelector("p").textContent = parts.join(", ");
-  panel.querySelector("button").textContent = queue.length ? "Cancel" : "Close";
+  panel.querySelector("#stop").textContent = queue.length ? "Cancel" : "Close";
   panel.querySelector("#retry").hidden = queue.length > 0 || !failures.length;
 }
 
@@ -50,8 +56,8 @@ async function pause(item, response, seconds) {
 }
 
 // Repeats a request while it fails temporarily. The patience belongs to the batch, so that the remaining
-// files do not each wait for it again.
-async function send(method, query, item, body) {
+// files do not each wait for it again. `isLast` says that the request completes the file.
+async function send(method, query, item, body, isLast) {
   let refusal;
   for (let tries = 1; ; tries++) {
     const response = await sendOnce(method, query, item, body);
@@ -62,6 +68,7 @@ async function send(method, query, item, body) {
     }
 
     if (response.status) refusal = response;
+    else if (isLast) item.isUnconfirmed = true;
     if (!batch.failingSince || !navigator.onLine) batch.failingSince = Date.now();
     if (batch.canceled || Date.now() - batch.failingSince > PATIENCE_MS) return response;
     await pause(item, response, Math.min(tries, 3));
@@ -91,14 +98,15 @@ async function transferOnce(item, options) {
   const query = `key=${item.key}&id=${id}&size=${file.size}${options}`;
   batch.open = {id, token};
   showProgress(item, 0);
-  let response = await send("POST", query, item, new Blob([], {type: file.type}));
+  let response = await send("POST", query, item, new Blob([], {type: file.type}), !file.size);
 
   let offset = 0;
   for (; response.status === 202 && !batch.canceled; offset += PIECE) {
     showProgress(item, offset / file.size);
     // Read the piece first, because fetch() reports an unreadable file like a lost connection.
     const piece = await file.slice(offset, offset + PIECE).arrayBuffer().catch(() => null);
-    response = piece ? await send("PUT", `id=${id}&offset=${offset}`, item, new Blob([piece]))
+    const isLast = offset + PIECE >= file.size;
+    response = piece ? await send("PUT", `id=${id}&offset=${offset}`, item, new Blob([piece]), isLast)
       : {isUnreadable: true};
   }
 
@@ -128,10 +136,12 @@ function reason(response) {
 
 // Shows a question, and returns whether the user has chosen the button `yes`.
 async function ask(title, no, yes, ...content) {
-  const dialog = element("dialog", {className: "panel"}, element("h1", {}, title), ...content,
+  const tone = yes === "Replace" ? "bad" : "busy";
+  const dialog = element("dialog", {className: "panel", ariaLabel: title},
+    element("h1", {}, title), ...content,
     element("form", {method: "dialog", className: "buttons"},
       element("button", {autofocus: true}, no),
-      element("button", {value: yes.toLowerCase(), className: "primary bad"}, yes)));
+      element("button", {value: yes.toLowerCase(), className: `primary ${tone}`}, yes)));
   document.body.append(dialog);
   dialog.showModal();
   await new Promise(resolve => { dialog.onclose = resolve; });
@@ -183,18 +193,21 @@ async function transferNew(item) {
 // Uploads one file, and returns the outcome, its tone and its description.
 async function upload(item) {
   item.token = await item.newToken ?? item.token;
+  item.isUnconfirmed = false;
   let response = await transferNew(item);
   if (!response) return ["canceled", "plain", "Canceled"];
 
   if (response.status === 412) {
     const md5 = pageOf(response.text).querySelector("[data-md5]")?.dataset.md5 ?? "";
     response = await transferReplacement(item, md5);
+    if (!response && item.isUnconfirmed) return ["failed", "bad", UNCONFIRMED];
     if (!response) return ["skipped", "plain", "Skipped"];
   }
 
   if (response.status === 412) return ["failed", "bad", "Another client has changed the object."];
   if (response.status === 201) return ["uploaded", "good", "Uploaded"];
   if (response.mayBeStored) return ["failed", "bad", reason(response) + " The file may have been stored."];
+  if (item.isUnconfirmed) return ["failed", "bad", UNCONFIRMED];
   if (batch.canceled) return ["canceled", "plain", "Canceled"];
   return ["failed", "bad", reason(response)];
 }
@@ -243,7 +256,9 @@ function retry() {
   work();
 }
 
-function cancelOrClose() {
+// Ignores the second click of a double click, which was meant for the button that was here before.
+function cancelOrClose({detail}) {
+  if (detail > 1) return;
   if (!batch) return panel.remove();
   batch.canceled = true;
 }
@@ -255,11 +270,13 @@ function enqueue(files, {folder, token}) {
     panel?.remove();
     failures = [];
     panel = element("section", {id: "uploads", className: "card"},
-      element("div", {className: "work"}, element("h3", {}, "Uploads"), element("p", {role: "status"}),
-        element("button", {onclick: cancelOrClose}),
-        element("button", {id: "retry", onclick: retry}, "Retry")),
+      element("div", {className: "work"}, element("h2", {}, "Uploads"), element("p", {role: "status"}),
+        element("button", {id: "retry", onclick: retry}, "Retry"),
+        element("button", {id: "stop", onclick: cancelOrClose})),
       element("ul"));
+    Object.assign(panel, {ariaLabel: "Uploads", tabIndex: 0});
     document.body.append(panel);
+    panelSize.observe(panel);
   }
   for (const [name, file] of files) {
     const row = element("li", {}, element("span", {}, name), element("span", {className: "plain"}, "Waiting"));

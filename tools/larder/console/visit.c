@@ -12,71 +12,21 @@
 
 #define CONFIRMED "confirmed"
 
-/* Such a parameter belongs in a form's URL, because a browser would alter line breaks and invalid
- * UTF-8 in a field. */
-static bool names_objects(const struct parameter *field)
+struct repetition visit_form(const struct visit *visit)
 {
-    return text_choice("key|prefix|start", field->name, field->name_len) >= 0;
+    return (struct repetition){buf_text(&visit->request->path), &visit->request->form};
 }
 
-/* Appends a hidden input for each other field of the form that was sent. `omitted` has the
- * names of fields to leave out, separated by '|', or is NULL. */
-static void repeat_fields(struct console_page *page, const struct buf *form, const char *omitted)
+bool visit_is_form(const struct visit *visit)
 {
-    struct buf *out = &page->out;
-    struct parameter field;
-    for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
-        if (names_objects(&field))
-            continue;
-        if (omitted && text_choice(omitted, field.name, field.name_len) >= 0)
-            continue;
-
-        SCOPED_BUF name = {}, value = {};
-        buf_add(&name, field.name, field.name_len);
-        for (size_t i = 0; i < field.value_len; i++)
-            buf_addc(&value, field.value[i] == '+' ? ' ' : field.value[i]);
-        long len = value.len ? key_decode(value.data, value.len, value.data, value.len) : 0;
-        page->has_failed |= len < 0;
-
-        /* The value must come back unchanged, whereas html() would replace unprintable bytes. */
-        html(out, "<input type=hidden name='$t' value='", buf_text(&name));
-        for (long i = 0; i < len; i++)
-            if (strchr("&<>'\"", value.data[i]))
-                buf_addf(out, "&#%d;", value.data[i]);
-            else
-                buf_addc(out, value.data[i]);
-        html(out, "'>");
-    }
-}
-
-/* Begins a form for the request's URL. `flag` is an additional parameter, or "". */
-static void begin_repetition(struct visit *visit, const char *flag)
-{
-    struct buf *out = &visit->page.out;
-    const struct buf *form = &visit->request->form;
-    struct parameter field;
-
-    html(out, "<form class=buttons method=post action='$t?$t", buf_text(&visit->request->path),
-         flag);
-    for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
-        if (!names_objects(&field))
-            continue;
-
-        SCOPED_BUF pair = {};
-        buf_addf(&pair, "&%.*s=", (int)field.name_len, field.name);
-        if (field.value_len)
-            buf_add(&pair, field.value, field.value_len);
-        html(out, "$t", buf_text(&pair));
-    }
-    html(out, "'>");
+    return visit->request->method == HTTP_POST && visit_has(visit, HTML_FORM_ID);
 }
 
 void visit_refuse(struct visit *visit, int status, const char *title, const char *text)
 {
-    const struct web_request *request = visit->request;
     struct buf *out = &visit->page.out;
     visit->request->status = status;
-    if (status < 500 || request->method != HTTP_POST || !visit_has(visit, HTML_FORM_ID)) {
+    if (status < 500 || !visit_is_form(visit)) {
         page_error(&visit->page, title, text);
         return;
     }
@@ -84,9 +34,22 @@ void visit_refuse(struct visit *visit, int status, const char *title, const char
     /* The form was not at fault, so keep what the user has entered. */
     page_begin_health(&visit->page, "bad", title);
     html(out, "<p>$s</p>", text);
-    begin_repetition(visit, "");
-    repeat_fields(&visit->page, &request->form, NULL);
+    repetition_begin(&visit->page, visit_form(visit), "", NULL);
     html(out, "<button>Try again</button></form></section></main>\n");
+}
+
+void visit_offer_again(struct visit *visit, struct repetition form, const char *reason)
+{
+    struct buf *out = &visit->page.out;
+    page_begin(&visit->page, "Send the form again");
+    html(out,
+         "<section id=again class=panel><h1>Send the form again?</h1>"
+         "<p class=reason>$t Your entries were kept:</p>",
+         reason);
+    repetition_add_entries(&visit->page, form);
+    repetition_begin(&visit->page, form, "", NULL);
+    html(out, "<a href=/>Discard</a><button class=primary>Send again</button></form></section>"
+              "</main>\n");
 }
 
 const char *visit_sentence(struct buf *why)
@@ -178,17 +141,29 @@ void visit_ask(struct visit *visit, const struct question *question)
     }
 
     page_begin(&visit->page, "Confirm");
-    html(out, "<section id=confirm class=panel><h1>$t</h1><p>$t Nothing has been changed yet.</p>",
+    html(out,
+         "<section id=confirm class=panel><h1>$t</h1><p class=consequence>$l</p> "
+         "<p>Nothing has been changed yet.</p>",
          question->title, question->consequence);
     if (question->details && *question->details)
-        html(out, "<pre>$l</pre>", question->details);
+        html(out, "<pre tabindex=0>$l</pre>", question->details);
 
-    begin_repetition(visit, CONFIRMED);
-    repeat_fields(&visit->page, &visit->request->form, CONFIRMED "|" PAGE_ASKED);
+    repetition_begin(&visit->page, visit_form(visit), CONFIRMED, CONFIRMED "|" PAGE_ASKED);
     page_add_digest(&visit->page, PAGE_ASKED, buf_text(&outcome));
-    html(out,
-         "<a href='$t'>Cancel</a><button class='primary bad'>$t</button></form></section></main>\n",
-         question->cancel_url, question->button);
+    if (question->cancel_url) {
+        html(out, "<a href='$t'>Cancel</a>", question->cancel_url);
+    } else {
+        html(out, "<input type=submit class=link value=Cancel formaction='");
+        repetition_add_url(out, visit_form(visit), PAGE_REVISE);
+        html(out, "'>");
+    }
+    html(out, "<button class='primary bad'>$t</button></form></section></main>\n",
+         question->button);
+}
+
+bool visit_wants_form(const struct visit *visit)
+{
+    return visit_has(visit, PAGE_REVISE);
 }
 
 bool visit_is_confirmed(const struct visit *visit)

@@ -8,6 +8,7 @@
 #include "tools/larder/console/logins.h"
 #include "tools/larder/console/objects/uploads.h"
 #include "tools/larder/console/pages.h"
+#include "tools/larder/console/repetition.h"
 #include "tools/larder/console/store.h"
 #include "tools/larder/console/web.h"
 
@@ -52,6 +53,12 @@ struct visit {
     bool streaming;             /* The response headers have been sent. */
 };
 
+/* Returns whether the request comes from a form on one of the console's pages. */
+bool visit_is_form(const struct visit *visit);
+struct repetition visit_form(const struct visit *visit);
+/* Shows the entries of a form that was not accepted for `reason`, and a button that sends it. */
+void visit_offer_again(struct visit *visit, struct repetition form, const char *reason);
+
 /* Renders an error page. If a form has failed with a 5xx status, the page can send it again. */
 void visit_refuse(struct visit *visit, int status, const char *title, const char *text);
 /* Renders an error page that explains why the session's last request failed. */
@@ -72,12 +79,15 @@ void visit_return(struct visit *visit, const char *path, const char *name, const
 struct question {
     const char *title, *consequence;
     const char *details; /* Lines to show as they are, or NULL. */
-    const char *button, *cancel_url;
+    const char *button;
+    const char *cancel_url; /* If it is NULL, Cancel returns to the form; see visit_wants_form(). */
 };
 
 /* Renders the question, with a button that sends the same form again as confirmed. If the form is
  * confirmed already, the page says that the consequence has changed. */
 void visit_ask(struct visit *visit, const struct question *question);
+/* Returns whether the handler must change nothing, and show its form again with the entries. */
+bool visit_wants_form(const struct visit *visit);
 /* Returns whether the user has confirmed a question whose text cannot change. */
 bool visit_is_confirmed(const struct visit *visit);
 /* Returns whether the user has confirmed a question with this consequence and these details. */

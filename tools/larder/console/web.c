@@ -27,7 +27,7 @@
 #include "tools/larder/http/connections.h"
 #include "tools/larder/terminal/interrupt.h"
 
-enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, STOP_POLL_MS = 100, FIELDS_MAX = 10000 };
+enum { EXCHANGES_MAX = CONNECTIONS_MAX / 2, STOP_POLL_MS = 100 };
 
 struct exchange {
     /* This must be first, because the handler's calls cast it to the exchange. */
@@ -313,7 +313,7 @@ static bool has_too_many_fields(const struct buf *form)
     size_t count = 0;
     for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);)
         count++;
-    return count > FIELDS_MAX;
+    return count > WEB_FIELDS_MAX;
 }
 
 static void begin_exchange(struct web *web, struct connection *connection)
@@ -339,12 +339,13 @@ static void begin_exchange(struct web *web, struct connection *connection)
     if (!copy_request(&exchange->request, connection)) {
         refuse(connection, 503, "The console cannot find the browser's address.\n");
         exchange_free(exchange);
-    } else if (has_too_many_fields(&exchange->request.form)) {
-        refuse(connection, 413, "The form has too many fields. Select fewer items.\n");
-        exchange_free(exchange);
-    } else {
-        pool_continue(web->pool, &exchange->job);
+        return;
     }
+
+    exchange->request.has_too_many_fields = has_too_many_fields(&exchange->request.form);
+    if (exchange->request.has_too_many_fields)
+        buf_free(&exchange->request.form);
+    pool_continue(web->pool, &exchange->job);
 }
 
 static void arrived(void *arg, struct connection *connection)

@@ -15,6 +15,8 @@
 
 enum { WEB_THREADS = 110 }; /* The limit on concurrent handlers. Further requests wait. */
 
+enum { WEB_FIELDS_MAX = 10000 };
+
 struct option_list;
 struct web;
 
@@ -34,7 +36,8 @@ struct web_request {
     struct buf host, cookies, content_type, token;
     struct buf range, if_range, if_match; /* The headers with these names. */
     struct buf peer;                      /* The browser's "ADDRESS:PORT". */
-    bool secure; /* The browser uses TLS, either to this server or to a proxy. */
+    bool has_too_many_fields; /* The form was dropped, because it exceeds WEB_FIELDS_MAX. */
+    bool secure;              /* The browser uses TLS, either to this server or to a proxy. */
     /* The handler sets the members below before its first call to web_send(). */
     int status;       /* The HTTP status, initially 200. */
     int64_t length;   /* The length of a streamed response, initially -1 for unknown. */

@@ -132,9 +132,10 @@ static void begin_progress(struct console_page *page, const char *what, uint64_t
     page_begin(page, "Deleting");
     html(&page->out,
          "<section id=deleting class=panel data-continue><h1>Deleting $t</h1><p>$n object$p "
-         "deleted so far. The deletion stops if you leave this page.</p>"
-         "<progress class=busy aria-label=Progress></progress>",
+         "deleted so far. The deletion stops if you leave this page.</p>",
          what, deleted);
+    page_add_progress(page, "The deletion is unfinished: some objects are gone, and the others are "
+                            "still there.");
 }
 
 void page_deleting(struct console_page *page, const struct deletion *deletion)

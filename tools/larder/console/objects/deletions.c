@@ -11,19 +11,7 @@
 #include "tools/larder/console/handlers.h"
 #include "tools/larder/console/visit.h"
 
-/* Reads the parameter "back". It becomes part of a Location header, so it is ignored unless it is
- * a percent-encoded query. */
-static void parse_back(struct visit *visit)
-{
-    static const char allowed[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/%&=";
-    char *back = visit->page.back;
-    if (!visit_parameter(visit, "back", back, sizeof visit->page.back) || *back != '?' ||
-        back[1 + strspn(back + 1, allowed)])
-        *back = 0;
-}
-
-/* Redirects to the search from which the user has come, or else to `folder`. */
+/* Redirects to the list from which the user has come, or else to `folder`. */
 static void return_after_deletion(struct visit *visit, const char *folder)
 {
     if (!*visit->page.back) {
@@ -42,7 +30,6 @@ static bool parse_deletion(struct visit *visit, struct deletion *deletion)
 {
     const char *key = visit->key;
     *deletion = (struct deletion){.key = key, .folder = visit_has(visit, "prefix")};
-    parse_back(visit);
     if (!visit_parse_key(visit, deletion->folder ? "prefix" : "key", ""))
         return false;
 
@@ -79,11 +66,14 @@ static void parse_progress(const struct visit *visit, struct deletion *deletion)
         deletion->until_ms = visit_has(visit, "until") ? 0 : SEEN_ALL;
 }
 
-static void refuse_versioned_bucket(struct visit *visit)
+static void refuse_versioned_bucket(struct visit *visit, const char *name)
 {
-    visit_refuse(visit, 409, "The bucket was not deleted",
-                 "It keeps versions, which the console cannot destroy. To destroy everything in "
-                 "it, run 'larder rm -r --versions BUCKET/'. Then delete the bucket.");
+    SCOPED_BUF text = {};
+    buf_addf(&text,
+             "It keeps versions, which the console cannot destroy. To destroy everything in it, "
+             "run 'larder rm -r --versions %s/'. Then delete the bucket.",
+             name);
+    visit_refuse(visit, 409, "The bucket was not deleted", buf_text(&text));
 }
 
 /* --- The question --- */
@@ -143,7 +133,7 @@ static void ask(struct visit *visit, struct deletion *deletion)
         deletion->versioning == BUCKET_VERSIONED || deletion->versioning == BUCKET_SUSPENDED;
     deletion->examples = json_member(first_page, "values");
     if (*deletion->bucket && deletion->seen.objects && keeps_versions) {
-        refuse_versioned_bucket(visit);
+        refuse_versioned_bucket(visit, deletion->bucket);
         return;
     }
 
@@ -311,7 +301,7 @@ static bool try_remove_bucket(struct visit *visit, const char *name, bool emptie
     if (gone)
         visit_redirect(visit, "/buckets?done=delete");
     else if (conflicts && client_refused(client, REFUSAL_BUCKET_HAS_VERSIONS))
-        refuse_versioned_bucket(visit);
+        refuse_versioned_bucket(visit, name);
     else if (conflicts && client_refused(client, REFUSAL_BUCKET_HAS_OBJECTS) && !emptied)
         responds = false;
     else
@@ -432,7 +422,6 @@ void route_delete_selected(struct visit *visit)
     if (visit_has(visit, "was") && !survey_selection(visit, selection, &seen))
         return;
 
-    parse_back(visit);
     if (!visit_has(visit, "deleted"))
         ask_about_selection(visit, selection);
     else

@@ -49,6 +49,12 @@ static bool is_selectable(const struct folder *folder)
     return folder->may.write || offers_zip(folder);
 }
 
+static bool offers_deleted(const struct folder *folder)
+{
+    return folder->may.list && page_may_have_versions(folder->versioning) &&
+           !folder->hides_versions;
+}
+
 /* `parent` is the prefix through its last slash. */
 static void add_actions(struct console_page *page, const struct folder *folder, const char *parent)
 {
@@ -72,7 +78,7 @@ static void add_actions(struct console_page *page, const struct folder *folder, 
         html(out, "<a href='/rename?prefix=$u'>Rename folder</a> ", parent);
     if (offers_zip(folder) && parent[1])
         html(out, "<a href='/zip?prefix=$u'>Download folder</a> ", parent);
-    if (folder->may.list && page_may_have_versions(folder->versioning) && !folder->hides_versions)
+    if (offers_deleted(folder))
         html(out, "<a href='/deleted?prefix=$u'>Deleted objects</a> ", parent);
     if (folder->may.list && folder->versioning != BUCKET_ABSENT && !folder->hides_settings)
         html(out, "<a href='/bucket?prefix=$u'>Bucket settings</a>", parent);
@@ -118,7 +124,9 @@ static void add_object_row(struct console_page *page, const struct folder *folde
     html(out, "<tr id='key:$u'><td>", key);
     if (is_selectable(folder))
         selection_add_checkbox(out, "object", key + above, "");
-    html(out, "<a href='/object?key=$u'>$t</a>", key, key[above] ? key + above : key);
+    html(out, "<a href='/object?key=$u", key);
+    page_add_back(page);
+    html(out, "'>$t</a>", key[above] ? key + above : key);
     if (folder->view.order.column == COLUMN_TIME)
         html(out, "<div class=narrow><small>$d</small></div>", row->time_ms);
 
@@ -155,18 +163,17 @@ static void add_heading(struct buf *out, const struct folder_view *view, enum fo
     html(out, "'>$t</a>", label);
 }
 
-/* Appends the filter's form. The form uses POST so that the prefix can stay in its URL, because a
- * field cannot carry every byte that a prefix may have. The fragment returns the focus to the
- * field. */
-static void add_filter(struct console_page *page, const struct folder_view *view)
+/* The form uses POST so that the prefix can stay in its URL, because a field cannot carry every
+ * byte that a prefix may have. The fragment returns the focus to the field. */
+void page_add_filter(struct console_page *page, const char *path, const struct folder_view *view,
+                     const char *label)
 {
     html(&page->out,
-         "<form id=filter method=post action='/keys?prefix=$u&amp;sort=$t#search'>"
+         "<form id=filter method=post action='$t?prefix=$u&amp;sort=$t#search'>"
          "<input type=hidden name=token value=$t><input id=search type=search name=filter "
-         "value='$t' "
-         "placeholder='Filter this folder' aria-label='Filter this folder' "
-         "aria-keyshortcuts=/ autocapitalize=none>",
-         view->prefix, folder_order_name(view->order), page->token, view->filter);
+         "value='$t' placeholder='$t' aria-label='$t' aria-keyshortcuts=/ autocapitalize=none>",
+         path, view->prefix, folder_order_name(view->order), page->token, view->filter, label,
+         label);
     page_add_checkbox(&page->out, "subfolders", "1", "Include subfolders", view->subfolders);
     html(&page->out, "<button>Filter</button></form>");
 }
@@ -210,16 +217,37 @@ static void add_next(struct buf *out, const struct folder *folder)
     if (!listing->rows.has_dropped && !*listing->next)
         return;
 
-    html(out, "<p class=empty><a rel=next href='");
+    html(out, "<a rel=next href='");
     add_url(out, view, view->order);
     if (listing->rows.has_dropped) {
         const struct folder_row *last = listing->rows.items[listing->rows.count - 1];
-        html(out, "&amp;start=$u&amp;end=$u&amp;after=$u&amp;value=$i'>Next page</a></p>",
-             view->start, listing->next, last->key, last->value);
+        html(out, "&amp;start=$u&amp;end=$u&amp;after=$u&amp;value=$i'>Next page</a>", view->start,
+             listing->next, last->key, last->value);
     } else {
-        html(out, "&amp;start=$u'>$t</a></p>", listing->next,
+        html(out, "&amp;start=$u'>$t</a>", listing->next,
              folder_view_is_unfiltered(view) ? "Next page" : "Continue with the next names");
     }
+}
+
+static bool is_first_page(const struct folder_view *view)
+{
+    return !*view->start && !*view->after;
+}
+
+static void add_page_links(struct buf *out, const struct folder *folder)
+{
+    const struct folder_view *view = &folder->view;
+    if (is_first_page(view) && !folder->listing.rows.has_dropped && !*folder->listing.next)
+        return;
+
+    html(out, "<p id=pages class='empty links'>");
+    if (!is_first_page(view)) {
+        html(out, "<a href='");
+        add_url(out, view, view->order);
+        html(out, "'>First page</a> ");
+    }
+    add_next(out, folder);
+    html(out, "</p>");
 }
 
 /* Says that the filter has found nothing, and how to widen the search. */
@@ -235,6 +263,11 @@ static void add_no_match(struct buf *out, const struct folder *folder)
         html(out, " To search further, tick <em>Include subfolders</em>.");
     else if (strpbrk(view->filter, "*?[") && *view->filter != '*')
         html(out, " A pattern must match the entire name, so try <b>*$t</b>.", view->filter);
+    if (offers_deleted(folder))
+        html(out,
+             "<br>This search omits deleted objects. <a href='/deleted?prefix=$u&amp;filter=$u$t'>"
+             "Search the deleted objects</a>",
+             view->prefix, view->filter, view->subfolders ? "&subfolders=1" : "");
     html(out, "</p>");
 }
 
@@ -244,7 +277,7 @@ static void add_listing(struct console_page *page, const struct folder *folder, 
     const struct folder_view *view = &folder->view;
     const struct folder_list *listing = &folder->listing;
     html(out, "<section id=keys class=card$t>", listing->is_long ? "" : " data-watch");
-    add_filter(page, view);
+    page_add_filter(page, "/keys", view, "Filter this folder");
     add_coverage(out, folder, above);
 
     selection_begin_table(out, is_selectable(folder));
@@ -258,7 +291,7 @@ static void add_listing(struct console_page *page, const struct folder *folder, 
     add_heading(out, view, COLUMN_SIZE, "Size");
     html(out, "<th class=wide>");
     add_heading(out, view, COLUMN_TIME, "Stored");
-    html(out, "<th class=wide aria-label=Actions><tbody>");
+    html(out, "<th class=wide><span class=unseen>Actions</span><tbody>");
 
     for (size_t i = 0; i < listing->rows.count; i++) {
         const struct folder_row *row = listing->rows.items[i];
@@ -272,8 +305,8 @@ static void add_listing(struct console_page *page, const struct folder *folder, 
     if (!listing->rows.count && *view->filter)
         add_no_match(out, folder);
     else if (!listing->rows.count && !*listing->next)
-        html(out, "<p class=empty>No objects here.</p>");
-    add_next(out, folder);
+        html(out, "<p class=empty>No $tobjects here.</p>", is_first_page(view) ? "" : "further ");
+    add_page_links(out, folder);
     html(out, "</section>");
 }
 

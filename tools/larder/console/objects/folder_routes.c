@@ -42,12 +42,19 @@ static void add_query(struct buf *url, const struct folder_view *view)
     url_put_text(url, "sort", folder_order_name(view->order));
     if (*view->start)
         url_put_text(url, "start", view->start);
+    if (*view->end)
+        url_put_text(url, "end", view->end);
+    if (*view->after) {
+        url_put_text(url, "after", view->after);
+        url_put_uint(url, "value", view->after_value);
+    }
 }
 
-/* Makes the page's deletions return to this view, if it is a search and its query fits. */
+/* Makes the page's deletions return to this view, if its query fits. */
 static void set_back(struct console_page *page, const struct folder_view *view)
 {
-    if (folder_view_is_unfiltered(view) && !view->subfolders)
+    *page->back = 0;
+    if (folder_view_is_unfiltered(view) && !view->subfolders && !*view->start && !*view->after)
         return;
 
     SCOPED_BUF query = {};
@@ -212,8 +219,7 @@ static void ask_to_create_bucket(struct visit *visit, const char *bucket)
     buf_addf(&text, "There is no bucket named %s, so this folder would create it.", bucket);
     visit_ask(visit, &(struct question){.title = "Create a bucket?",
                                         .consequence = buf_text(&text),
-                                        .button = "Create bucket and folder",
-                                        .cancel_url = "/buckets"});
+                                        .button = "Create bucket and folder"});
 }
 
 void route_create_folder(struct visit *visit)
@@ -224,7 +230,9 @@ void route_create_folder(struct visit *visit)
         return;
 
     const char *problem = join_name(&folder, visit->key, name);
-    if (problem)
+    if (visit_wants_form(visit))
+        page_new_folder(&visit->page, visit->key, name);
+    else if (problem)
         refuse_name(visit, name, 400, problem);
     else if (!visit_is_confirmed(visit) && store_lacks_bucket(&visit->session, visit->key, bucket))
         ask_to_create_bucket(visit, bucket);

@@ -16,6 +16,17 @@ static const struct choice lifetimes[] = {
     {"86400", "1 day"},     {"604800", "7 days"},   {DEFAULT_LIFETIME, "30 days"},
     {"7776000", "90 days"}, {"31536000", "1 year"}, {NULL, NULL}};
 
+static void refuse_in_open_store(struct visit *visit)
+{
+    visit->request->status = 403;
+    page_begin(&visit->page, "Lasting links");
+    html(
+        &visit->page.out,
+        "<section class=panel><h1>Lasting links need an access key</h1><p>This store has no access "
+        "keys, so a plain URL of an object already works, and never expires. For links that you "
+        "can revoke, <a href=/access-keys>create an access key</a>.</p></section></main>\n");
+}
+
 /* Renders an error page, and returns false, unless the user may manage links. If the console has an
  * access key, the cluster secret is dropped, so that a link gets that access key's permissions. */
 static bool admit(struct visit *visit)
@@ -28,6 +39,8 @@ static bool admit(struct visit *visit)
     bool is_admitted = is_known && may.keys;
     if (!is_known)
         visit_fail(visit, "check your permissions");
+    else if (!is_admitted && may.admin && !may.authenticated)
+        refuse_in_open_store(visit);
     else if (visit->page.has_signed_on && !is_admitted)
         visit_refuse(visit, 403, "Lasting links need an access key",
                      "A lasting link belongs to an access key, and single sign-on has only a "
@@ -64,7 +77,7 @@ static void add_table(struct console_page *page, const struct link *links, size_
     struct buf *out = &page->out;
     html(out, "<section id=lasting-links class='card stacked'><table><thead><tr><th>Name"
               "<th class=text>Object<th class=text>Creator<th class=text>Expires"
-              "<th aria-label=Actions><tbody>");
+              "<th><span class=unseen>Actions</span><tbody>");
     for (size_t i = 0; i < count; i++)
         add_row(page, &links[i]);
     html(out, "</table></section>");
@@ -170,16 +183,16 @@ static void page_link_form(struct console_page *page, const char *key, const cha
     struct buf *out = &page->out;
     page_begin(page, "Create a lasting link");
     html(out,
-         "<section id=place><h1>Create a lasting link to $t</h1></section>\n"
-         "<section><form id=add-link class='card fields' method=post action='/add-link?key=$u'>"
-         "<input type=hidden name=token value=$t><label><b>Name</b><input name=name maxlength=64 "
-         "value='$t' autocapitalize=none spellcheck=false><small>Optional. The link, the list of "
-         "links and the access log show it.</small></label><label><b>Share for</b>",
-         key, key, page->token, name);
+         "<form id=add-link class=panel method=post action='/add-link?key=$u'>"
+         "<input type=hidden name=token value=$t><h1>Create a lasting link</h1><p><b>$t</b></p>"
+         "<label>Name (optional)<input name=name maxlength=64 value='$t' autocapitalize=none "
+         "spellcheck=false><small>The link, the list of links and the access log show "
+         "it.</small></label><label>Share for",
+         key, page->token, key, name);
     page_add_select(out, "seconds", lifetimes, seconds);
     html(out,
          "</label><p class=buttons><a href='/object?key=$u'>Cancel</a> "
-         "<button class=primary>Create link</button></p></form></section></main>\n",
+         "<button class=primary>Create link</button></p></form></main>\n",
          key);
 }
 

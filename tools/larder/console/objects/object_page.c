@@ -37,8 +37,11 @@ static void add_actions(struct console_page *page, const struct object_page *obj
         html(out, " <a class=button href='/rename?key=$u'>Rename</a>", key);
     if (is_readable && is_in_bucket(object) && (object->versions.may.keys || page->has_signed_on))
         html(out, " <a class=button href='/add-link?key=$u'>Lasting link</a>", key);
-    if (object->versions.may.write)
-        html(out, " <a class=button href='/delete?key=$u'>Delete</a>", key);
+    if (object->versions.may.write) {
+        html(out, " <a class=button href='/delete?key=$u", key);
+        page_add_back(page);
+        html(out, "'>Delete</a>");
+    }
     html(out, "</p>");
 
     if (is_readable && is_in_bucket(object)) {
@@ -259,7 +262,8 @@ void page_share(struct console_page *page, const struct share *share)
              "<p class='problem care'>The link works only on the store's own machine. If the "
              "store has another address, start the console with <code>LARDER_S3_ENDPOINT</code> "
              "set to it.</p>");
-    html(out, "<p class=buttons><a href='/object?key=$u'>Done</a></p></section></main>\n",
+    html(out,
+         "<p class=buttons><a class=button href='/object?key=$u'>Done</a></p></section></main>\n",
          share->key->bytes);
 }
 

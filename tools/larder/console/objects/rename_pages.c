@@ -10,16 +10,30 @@ static void begin_form(struct console_page *page, const struct rename *rename)
          rename->is_folder ? "prefix" : "key", rename->from);
 }
 
-/* Ends a form and its page. `go` labels the button, and `stop` the link that leads back. */
+/* Ends a form and its page. `go` labels the button, and `stop` the link to the parent folder. If
+ * `stop` is NULL, the link returns to the form with the new name instead. */
 static void end_form(struct console_page *page, const struct rename *rename, const char *tone,
                      const char *go, const char *stop)
 {
+    struct buf *out = &page->out;
     if (!rename->is_folder)
         page_add_was(page, rename->etag);
-    html(&page->out,
-         "<input type=hidden name=token value=$t><p class=buttons><a href='/keys?prefix=$u'>$t</a> "
-         "<button class='primary $t'>$t</button></p></form></main>\n",
-         page->token, rename->parent, stop, tone, go);
+
+    html(out, "<input type=hidden name=token value=$t><p class=buttons>", page->token);
+    if (stop)
+        html(out, "<a href='/keys?prefix=$u'>$t</a>", rename->parent, stop);
+    else
+        html(out, "<a href='/rename?$t=$u&amp;name=$u'>Cancel</a>",
+             rename->is_folder ? "prefix" : "key", rename->from, rename->name);
+    html(out, " <button class='primary $t'>$t</button></p></form></main>\n", tone, go);
+}
+
+void page_describe_halves(struct buf *out, const struct rename *rename)
+{
+    buf_addf(out,
+             "The folder is only partly renamed: some objects are in %s, and the others are still "
+             "in %s. To finish, continue here, or rename that folder again and merge the two.",
+             rename->to.bytes, rename->from);
 }
 
 void page_rename(struct console_page *page, const struct rename *rename)
@@ -46,7 +60,7 @@ void page_confirm_replace(struct console_page *page, const struct rename *rename
          "<p><b>$t</b> already exists. $t</p>",
          rename->name, etag, rename->to.bytes, consequence);
     page_add_digest(page, PAGE_ASKED, consequence);
-    end_form(page, rename, "bad", "Replace", "Cancel");
+    end_form(page, rename, "bad", "Replace", NULL);
 }
 
 void page_confirm_merge(struct console_page *page, const struct rename *rename)
@@ -57,7 +71,7 @@ void page_confirm_merge(struct console_page *page, const struct rename *rename)
          "&amp;name=$u&amp;merge'><h1>Merge these folders?</h1><p><b>$t</b> already exists. None "
          "of its objects will be replaced. An object whose name is taken stays in <b>$t</b>.</p>",
          rename->name, rename->to.bytes, rename->from);
-    end_form(page, rename, "busy", "Merge", "Cancel");
+    end_form(page, rename, "busy", "Merge", NULL);
 }
 
 void page_renaming(struct console_page *page, const struct rename *rename, const char *next)
@@ -66,9 +80,14 @@ void page_renaming(struct console_page *page, const struct rename *rename, const
     begin_form(page, rename);
     html(&page->out,
          "&amp;name=$u&amp;merge&amp;start=$u&amp;renamed=$i&amp;skipped=$i' data-continue>"
-         "<h1>Renaming $t</h1><p>$n object$p renamed so far. If you leave this page, the others "
-         "keep their names.</p><progress class=busy aria-label=Progress></progress>",
-         rename->name, next, rename->renamed, rename->skipped, rename->from, rename->renamed);
+         "<h1>Renaming $t</h1><p>$n object$p renamed so far, and moved to <b>$t</b>. If you leave "
+         "this page, the others keep their names.</p>",
+         rename->name, next, rename->renamed, rename->skipped, rename->from, rename->renamed,
+         rename->to.bytes);
+
+    SCOPED_BUF halves = {};
+    page_describe_halves(&halves, rename);
+    page_add_progress(page, buf_text(&halves));
     end_form(page, rename, "busy", "Continue", "Stop");
 }
 

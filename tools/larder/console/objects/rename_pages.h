@@ -24,6 +24,8 @@ void page_confirm_replace(struct console_page *page, const struct rename *rename
                           const char *consequence);
 /* Asks whether to add the objects to the folder that has the new name. */
 void page_confirm_merge(struct console_page *page, const struct rename *rename);
+/* Appends sentences that say where the objects are if a folder's rename stops early. */
+void page_describe_halves(struct buf *out, const struct rename *rename);
 /* Renders a folder's progress, with a form that continues at the key `next`. */
 void page_renaming(struct console_page *page, const struct rename *rename, const char *next);
 void page_partly_renamed(struct console_page *page, const struct rename *rename);

@@ -22,6 +22,10 @@
 /* The master does not respond until a copy is complete, so a copy gets one more second per MB. */
 enum { REQUEST_MS = 300 * 1000, BYTES_PER_MS = 1000 };
 
+/* The first round of a large folder ends early, so that the page with the progress appears at once.
+ * Only that page can explain an interruption, and continue after it. */
+enum { FIRST_ROUND_OBJECTS = 20 };
+
 /* --- Moving one object --- */
 
 struct found_object {
@@ -132,6 +136,12 @@ static void report_failure(struct visit *visit, const struct rename *rename, con
         buf_addf(&doing, "rename %s", key);
     if (rename->is_folder)
         buf_addf(&doing, " (objects renamed before this failure: %" PRIu64 ")", rename->renamed);
+
+    SCOPED_BUF halves = {};
+    if (rename->renamed) {
+        page_describe_halves(&halves, rename);
+        visit->page.problem = buf_text(&halves);
+    }
     visit_fail(visit, buf_text(&doing));
 }
 
@@ -271,7 +281,9 @@ static void move_members(struct visit *visit, struct rename *rename, struct obje
 {
     struct listed_object object;
     enum status st = object_list_next(list, &object);
-    for (uint64_t until_ms = loop_now_ms() + ROUND_MS; !st && loop_now_ms() < until_ms;) {
+    size_t left = visit_has(visit, "start") ? SIZE_MAX : FIRST_ROUND_OBJECTS;
+    for (uint64_t until_ms = loop_now_ms() + ROUND_MS; !st && left && loop_now_ms() < until_ms;
+         left--) {
         if (!move_member(visit, rename, &object))
             return;
         st = object_list_next(list, &object);
@@ -388,6 +400,8 @@ void route_ask_new_name(struct visit *visit)
     struct rename rename;
     struct found_object source;
     if (!parse_source(visit, &rename))
+        return;
+    if (visit_has(visit, "name") && !visit_field(visit, "name", rename.name))
         return;
 
     if (rename.is_folder || find_source(visit, &rename, &source))

@@ -4,6 +4,7 @@
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/format/objects/name_filter.h"
 #include "tools/larder/api/restore.h"
 #include "tools/larder/api/versions.h"
 #include "tools/larder/console/html.h"
@@ -57,7 +58,7 @@ void page_add_versions(struct console_page *page, const struct version_page *ver
 
     html(out,
          "<section id=versions class='card stacked'><table><thead><tr><th>Version<th>Size<th>Stored"
-         "<th aria-label=Actions><tbody>");
+         "<th><span class=unseen>Actions</span><tbody>");
     for (size_t i = 0; i < json_count(entries); i++) {
         if (!object_list_parse(json_item(entries, i), &object))
             continue;
@@ -141,16 +142,64 @@ static void add_deleted_row(struct console_page *page, const struct version_page
     html(&page->out, "\n");
 }
 
+/* Returns whether the filter matches a key, of which it sees what follows the folder. */
+static bool is_wanted(const struct version_page *versions, const char *key)
+{
+    size_t above = (size_t)(strrchr(versions->key, '/') + 1 - versions->key);
+    if (strlen(key) < above)
+        return false;
+    if (!*versions->filter)
+        return true;
+
+    struct name_filter filter;
+    name_filter_init(&filter, versions->filter);
+    return name_filter_contains(&filter, key + above) ||
+           name_filter_matches_glob(&filter, key + above);
+}
+
+bool page_shows_deleted(const struct version_page *versions, const struct json *entry)
+{
+    struct listed_object object;
+    return object_list_parse(entry, &object) && object.latest && object.marker &&
+           is_wanted(versions, object.key.bytes);
+}
+
+/* Says why the list is empty, and links to its next page. */
+static void end_deleted(struct buf *out, const struct version_page *versions, bool has_rows,
+                        bool has_folders)
+{
+    const char *next = string_member(versions->list, "next");
+    if (*next) {
+        html(out, "<p class=empty>$t<a rel=next href='/deleted?prefix=$u&amp;start=$u",
+             has_rows            ? ""
+             : *versions->filter ? "No deleted object in this part of the folder matches. "
+                                 : "This part of the folder has no deleted objects. ",
+             versions->key, next);
+        if (*versions->filter)
+            html(out, "&amp;filter=$u", versions->filter);
+        html(out, "$t'>Next page</a></p>", versions->subfolders ? "&subfolders=1" : "");
+    } else if (!has_rows && *versions->filter) {
+        html(out, "<p class=empty>No deleted object here matches <b>$t</b>.", versions->filter);
+        html(out, versions->subfolders
+                      ? "</p>"
+                      : " To search further, tick <em>Include subfolders</em>.</p>");
+    } else if (!has_rows) {
+        html(out, "<p class=empty>No deleted objects $t.</p>",
+             has_folders ? "outside these folders" : "here");
+    }
+}
+
 void page_deleted(struct console_page *page, const struct version_page *versions)
 {
     struct buf *out = &page->out;
     const struct json *entries = json_member(versions->list, "versions");
     const struct json *folders = json_member(versions->list, "folders");
-    const char *next = string_member(versions->list, "next");
+    struct folder_view view = {.prefix = versions->key, .subfolders = versions->subfolders};
     struct listed_object object;
     char parent[KEY_CAPACITY + 1];
     bool any = false;
 
+    page->has_filter = true;
     size_t above = page_begin_place(page, "Deleted objects", versions->key);
     (void)snprintf(parent, sizeof parent, "%.*s", (int)above, versions->key);
     if (versions->may.write && above > 1)
@@ -160,28 +209,24 @@ void page_deleted(struct console_page *page, const struct version_page *versions
              parent);
 
     html(out, "<section id=deleted class=card>");
+    (void)stpcpy(view.filter, versions->filter);
+    page_add_filter(page, "/deleted", &view, "Filter the deleted objects");
     selection_begin_table(out, versions->may.write);
-    html(out, "Name<th class=wide>Deleted<th aria-label=Actions><tbody>");
+    html(out, "Name<th class=wide>Deleted<th><span class=unseen>Actions</span><tbody>");
     for (size_t i = 0; i < json_count(folders); i++)
-        if (page_read_key(json_item(folders, i), versions->key, &object.key))
+        if (page_read_key(json_item(folders, i), versions->key, &object.key) &&
+            is_wanted(versions, object.key.bytes))
             add_folder_row(page, versions, object.key.bytes, above);
 
     for (size_t i = 0; i < json_count(entries); i++)
-        if (object_list_parse(json_item(entries, i), &object) && object.latest && object.marker &&
-            object.key.len >= above) {
+        if (page_shows_deleted(versions, json_item(entries, i)) &&
+            object_list_parse(json_item(entries, i), &object)) {
             add_deleted_row(page, versions, &object, above);
             any = true;
         }
     html(out, "</table>");
 
-    if (*next)
-        html(
-            out,
-            "<p class=empty>$t<a rel=next href='/deleted?prefix=$u&amp;start=$u'>Next page</a></p>",
-            any ? "" : "This part of the folder has no deleted objects. ", versions->key, next);
-    else if (!any)
-        html(out, "<p class=empty>No deleted objects $t.</p>",
-             json_count(folders) ? "outside these folders" : "here");
+    end_deleted(out, versions, any, json_count(folders));
     html(out, "</section>");
 
     if (versions->may.write)
@@ -233,15 +278,16 @@ void page_restoring(struct console_page *page, const struct restore *restore,
 
     if (!continues) {
         html(out,
-             "</p><p class=buttons><a href='/keys?prefix=$u'>Open the folder</a></p>"
+             "</p><p class=buttons><a class=button href='/keys?prefix=$u'>Open the folder</a></p>"
              "</section></main>\n",
              folder);
         return;
     }
 
+    html(out, " The restore stops if you leave this page.</p>");
+    page_add_progress(page, "The restore is unfinished: only some objects have been restored.");
     html(out,
-         " The restore stops if you leave this page.</p><progress class=busy aria-label=Progress>"
-         "</progress><form class=buttons method=post action='/restore-folder?prefix=$u&amp;at-ms=$i"
+         "<form class=buttons method=post action='/restore-folder?prefix=$u&amp;at-ms=$i"
          "&amp;restored=$i&amp;kept=$i&amp;refused=$i'><input type=hidden name=position value='$t'>"
          "<input type=hidden name=refusal value='$t'><input type=hidden name=token value=$t>"
          "<a href='/keys?prefix=$u'>Stop</a><button class='primary busy'>Continue</button></form>"

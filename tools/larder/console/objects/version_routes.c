@@ -30,47 +30,110 @@ static void read_live_folders(struct visit *visit, struct version_page *versions
     versions->live = store_json(&visit->session, path.data);
 }
 
-/* Fetches one page of the versions below the parameter `name`, and renders it with `render`. A
- * position among a key's versions may contain any byte, so `start` stays percent-encoded. */
-static void show_listing(struct visit *visit, const char *name, const char *query, int limit,
-                         void (*render)(struct console_page *page,
-                                        const struct version_page *versions))
+/* Replaces versions->list with the page at `start`, which stays percent-encoded, because a position
+ * among a key's versions may contain any byte. */
+static bool fetch_page(struct visit *visit, struct version_page *versions, const char *start)
+{
+    SCOPED_BUF path = {};
+    buf_addf(&path, "%s&start=%s", visit->path.data, start);
+    json_free(versions->list);
+    versions->list = store_json(&visit->session, path.data);
+    return versions->list != NULL;
+}
+
+/* Fetches the requested page of the listing in visit->path. On failure, it renders an error page
+ * and returns false. */
+static bool fetch_listing(struct visit *visit, struct version_page *versions, uint64_t limit)
 {
     char start[3 * KEY_CAPACITY + 128];
-    struct version_page versions = {.key = visit->key};
-    if (!visit_parse_key(visit, name, query))
-        return;
     if (!visit_parameter(visit, "start", start, sizeof start) || strpbrk(start, "&# \t\r\n")) {
         visit_refuse(visit, 400, "Invalid page", "Go back to the first page of the list.");
-        return;
+        return false;
     }
 
-    url_put_uint(&visit->path, "limit", (uint64_t)limit);
-    url_put_flag(&visit->path, "start=");
-    buf_adds(&visit->path, start);
-    if (store_permissions(&visit->session, visit->key, &versions.may))
-        versions.list = store_json(&visit->session, visit->path.data);
+    url_put_uint(&visit->path, "limit", limit);
+    if (store_permissions(&visit->session, visit->key, &versions->may) &&
+        fetch_page(visit, versions, start))
+        return true;
+    visit_fail(visit, "list the versions");
+    return false;
+}
 
-    if (!versions.list) {
-        visit_fail(visit, "list the versions");
-    } else {
-        read_live_folders(visit, &versions);
-        render(&visit->page, &versions);
-    }
-
-    json_free(versions.live);
-    json_free(versions.list);
-    permissions_free(&versions.may);
+static void free_listing(struct version_page *versions)
+{
+    json_free(versions->live);
+    json_free(versions->list);
+    permissions_free(&versions->may);
 }
 
 void route_versions(struct visit *visit)
 {
-    show_listing(visit, "key", "?list&versions", PAGE_VERSIONS, page_versions);
+    struct version_page versions = {.key = visit->key};
+    if (visit_parse_key(visit, "key", "?list&versions") &&
+        fetch_listing(visit, &versions, PAGE_VERSIONS))
+        page_versions(&visit->page, &versions);
+    free_listing(&versions);
+}
+
+static bool has_match(const struct version_page *versions)
+{
+    const struct json *entries = json_member(versions->list, "versions");
+    for (size_t i = 0; i < json_count(entries); i++)
+        if (page_shows_deleted(versions, json_item(entries, i)))
+            return true;
+    return false;
+}
+
+/* Lets a search skip the pages without a match, for one round. It fails like fetch_listing(). */
+static bool skip_to_match(struct visit *visit, struct version_page *versions)
+{
+    if (!*versions->filter && !versions->subfolders)
+        return true;
+
+    uint64_t until_ms = loop_now_ms() + ROUND_MS;
+    bool may_scan = atomic_fetch_add(&visit->console->scans, 1) < SCANS_MAX, ok = true;
+    while (ok && may_scan && *string_member(versions->list, "next") && !has_match(versions) &&
+           loop_now_ms() < until_ms)
+        ok = fetch_page(visit, versions, string_member(versions->list, "next"));
+    atomic_fetch_sub(&visit->console->scans, 1);
+
+    if (!ok)
+        visit_fail(visit, "list the versions");
+    return ok;
+}
+
+static bool parse_search(struct visit *visit, struct version_page *versions)
+{
+    uint64_t subfolders;
+    versions->subfolders = visit_number(visit, "subfolders", &subfolders) && subfolders;
+    const char *query = versions->subfolders ? "?list&versions" : "?list&versions&delimiter=/";
+    return visit_parse_key(visit, "prefix", query) &&
+           visit_field(visit, "filter", versions->filter);
 }
 
 void route_deleted(struct visit *visit)
 {
-    show_listing(visit, "prefix", "?list&versions&delimiter=/", SEARCH_VERSIONS, page_deleted);
+    struct version_page versions = {.key = visit->key};
+    if (parse_search(visit, &versions) && fetch_listing(visit, &versions, SEARCH_VERSIONS) &&
+        skip_to_match(visit, &versions)) {
+        read_live_folders(visit, &versions);
+        page_deleted(&visit->page, &versions);
+    }
+    free_listing(&versions);
+}
+
+void route_filter_deleted(struct visit *visit)
+{
+    struct version_page versions = {};
+    struct buf *location = &visit->request->location;
+    if (!parse_search(visit, &versions))
+        return;
+
+    visit_redirect(visit, "/deleted");
+    url_put_text(location, "prefix", visit->key);
+    url_put_text(location, "filter", versions.filter);
+    if (versions.subfolders)
+        url_put_uint(location, "subfolders", 1);
 }
 
 /* Renders an error page and returns false on failure. */
