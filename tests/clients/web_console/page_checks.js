@@ -48,6 +48,8 @@ function faultOf(control) {
 window.findControlFaults = () => {
   const faults = [], root = document.documentElement;
   if (root.scrollWidth > root.clientWidth) faults.push("the page scrolls sideways");
+  for (const cell of document.querySelectorAll("td:first-child"))
+    if (cell.offsetWidth < 130 && cell.textContent.length > 20) faults.push("a name's column is too narrow");
 
   for (const section of document.querySelectorAll("details")) section.open = true;
   for (const control of (document.querySelector(":modal") ?? document).querySelectorAll(CONTROLS)) {

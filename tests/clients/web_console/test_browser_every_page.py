@@ -118,8 +118,9 @@ class EveryPageTest(BrowserCase):
 
     # --- The samples ---
 
-    def store_objects(self):
-        """Forms rename and restore these, so the test stores them again before each form."""
+    def reset_samples(self):
+        """Undoes what a form may have done."""
+        self.expect(self.s3.delete("/empty", policy=""), 204)
         deleted = FOLDER + "deleted " + ODD
         for key in OBJECT, deleted:
             self.expect(self.s3.put(key, b"A line of text\n" * 3 + b"long" * 60), 200)
@@ -133,8 +134,8 @@ class EveryPageTest(BrowserCase):
         self.expect(self.s3.put("/" + PARTLY_PUBLIC, public, policy=""), 204)
         self.expect(self.root.post("/bucket", prefix=f"/{BUCKET}/", quota="1G"), 303)
 
-        self.store_objects()
-        self.store_objects()
+        for _ in range(2):  # The objects get two versions.
+            self.reset_samples()
         others = {"picture.svg": PICTURE, "sound.wav": silence(1), "zeros.bin": bytes(5000), "gone/a": b""}
         for name, content in others.items():
             self.expect(self.s3.put(FOLDER + name, content, {"x-amz-meta-" + "long" * 12: "value" * 20}), 200)
@@ -233,7 +234,7 @@ class EveryPageTest(BrowserCase):
         for shape, page in forms.items():
             if shape[0] in WITHOUT_PAGE:
                 continue
-            self.store_objects()
+            self.reset_samples()
             self.open(page)
             buttons = self.browser.value(BUTTONS)
             button = next(button for button, action in buttons if shape_of(action) == shape)
