@@ -22,7 +22,8 @@ static const char *const option_names[BUCKET_FIELDS] = {
     [BUCKET_QUOTA] = "quota",           [BUCKET_VERSIONING] = "versioning",
     [BUCKET_RETENTION] = "retention",   [BUCKET_EXPIRE] = "expire",
     [BUCKET_EXPIRE_OLD] = "expire-old", [BUCKET_CORS] = "cors",
-    [BUCKET_PUBLIC] = "public",         [BUCKET_NOTIFY] = "notify"};
+    [BUCKET_PUBLIC] = "public",         [BUCKET_NOTIFY] = "notify",
+    [BUCKET_ENCRYPT] = "encrypt"};
 
 /* The state of one run. Its output is printed before its error. */
 struct job {
@@ -491,10 +492,11 @@ static int run(void *arg, char *const *args, int count)
     return status;
 }
 
-/* Lets --versioning and --public stand for "on" if no value follows. */
+/* Lets --versioning, --public and --encrypt stand for "on" if no value follows. */
 static void complete_switches(int argc, char **argv)
 {
-    static char forms[][sizeof "--versioning=on"] = {"--versioning=on", "--public=on"};
+    static char forms[][sizeof "--versioning=on"] = {"--versioning=on", "--public=on",
+                                                     "--encrypt=on"};
     for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i++) {
         bool has_value = i + 1 < argc && argv[i + 1][0] != '-';
         if (has_value)
@@ -554,6 +556,8 @@ int bucket_run(int argc, char **argv)
         FIELD_OPTION(BUCKET_EXPIRE_OLD, "DAYS", "destroy old versions after this long"),
         FIELD_OPTION(BUCKET_PUBLIC, "on|off",
                      "let anyone download objects; without a value, it means 'on'"),
+        FIELD_OPTION(BUCKET_ENCRYPT, "on|off",
+                     "encrypt new objects with the store's key; without a value, it means 'on'"),
         FIELD_OPTION(BUCKET_CORS, "ORIGIN", "allow requests from pages of this origin"),
         FIELD_OPTION(BUCKET_QUOTA, "SIZE", "limit the bucket's size, such as 10G"),
         FIELD_OPTION(BUCKET_NOTIFY, "TARGET,...", "send events to these webhook targets"),

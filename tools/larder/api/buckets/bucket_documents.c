@@ -17,7 +17,8 @@
 #include "tools/larder/api/buckets/rule_text.h"
 
 /* Each notification target has its own rule, whose ID ends with the target's name. */
-#define NOTIFY_ID "larder-notify-"
+#define NOTIFY_ID          "larder-notify-"
+#define DEFAULT_ENCRYPTION "ApplyServerSideEncryptionByDefault"
 
 enum { DESCRIBED_MAX = 10 };
 
@@ -26,6 +27,7 @@ static const struct {
     const char *name, *root;
 } places[BUCKET_FIELDS] = {[BUCKET_QUOTA] = {"quota", "BucketQuota"},
                            [BUCKET_NOTIFY] = {"notification", "NotificationConfiguration"},
+                           [BUCKET_ENCRYPT] = {"encryption", "ServerSideEncryptionConfiguration"},
                            [BUCKET_VERSIONING] = {"versioning", "VersioningConfiguration"},
                            [BUCKET_RETENTION] = {"object-lock", "ObjectLockConfiguration"},
                            [BUCKET_EXPIRE] = {"lifecycle", "LifecycleConfiguration"},
@@ -254,6 +256,8 @@ void bucket_document_read(const struct bucket_document *document, enum bucket_fi
         values->quota = xml_number(document->xml, "Bytes");
     else if (field == BUCKET_NOTIFY)
         read_targets(document, values->targets);
+    else if (field == BUCKET_ENCRYPT)
+        values->encrypts = xml_child(first_rule(document), DEFAULT_ENCRYPTION) != NULL;
     else if (field == BUCKET_VERSIONING)
         values->versioning = xml_has_text(document->xml, "Status", "Enabled");
     else if (field == BUCKET_RETENTION)
@@ -413,6 +417,22 @@ static void add_notifications(struct buf *out, const struct bucket_document *doc
     }
 }
 
+/* The same rule may also block SSE-C, which stays as it is. */
+static void add_encryption(struct buf *out, const struct bucket_document *document, bool encrypts)
+{
+    const struct xml *blocked = xml_child(first_rule(document), "BlockedEncryptionTypes");
+    if (!encrypts && !blocked)
+        return;
+
+    buf_adds(out, "<Rule>");
+    if (encrypts)
+        buf_adds(out, "<" DEFAULT_ENCRYPTION
+                      "><SSEAlgorithm>AES256</SSEAlgorithm></" DEFAULT_ENCRYPTION ">");
+    if (blocked)
+        xml_add_element(out, blocked);
+    buf_adds(out, "</Rule>");
+}
+
 static void add_content(struct buf *out, const struct bucket_document *document,
                         enum bucket_field field, const struct bucket_values *values)
 {
@@ -420,6 +440,8 @@ static void add_content(struct buf *out, const struct bucket_document *document,
         buf_addf(out, "<Bytes>%" PRIu64 "</Bytes>", values->quota);
     else if (field == BUCKET_NOTIFY)
         add_notifications(out, document, values->targets);
+    else if (field == BUCKET_ENCRYPT)
+        add_encryption(out, document, values->encrypts);
     else if (field == BUCKET_VERSIONING)
         buf_addf(out, "<Status>%s</Status>", values->versioning ? "Enabled" : "Suspended");
     else if (field == BUCKET_RETENTION)

@@ -21,7 +21,8 @@ const char *bucket_field_title(enum bucket_field field)
         [BUCKET_QUOTA] = "quota",           [BUCKET_NOTIFY] = "notifications",
         [BUCKET_VERSIONING] = "versioning", [BUCKET_RETENTION] = "default retention",
         [BUCKET_EXPIRE] = "expiry",         [BUCKET_EXPIRE_OLD] = "expiry of old versions",
-        [BUCKET_CORS] = "CORS origin",      [BUCKET_PUBLIC] = "public downloads"};
+        [BUCKET_CORS] = "CORS origin",      [BUCKET_PUBLIC] = "public downloads",
+        [BUCKET_ENCRYPT] = "encryption"};
     return titles[field];
 }
 
@@ -197,6 +198,8 @@ static const char *parse_field(struct bucket_values *values, enum bucket_field f
     case BUCKET_NOTIFY:
         values->targets[0] = 0;
         return off ? NULL : parse_targets(text, values->targets);
+    case BUCKET_ENCRYPT:
+        return parse_switch(text, &values->encrypts);
     case BUCKET_VERSIONING:
         return parse_switch(text, &values->versioning);
     case BUCKET_RETENTION:
@@ -237,6 +240,7 @@ bool bucket_values_is_on(const struct bucket_values *values, enum bucket_field f
 {
     const bool on[BUCKET_FIELDS] = {[BUCKET_QUOTA] = values->quota != 0,
                                     [BUCKET_NOTIFY] = values->targets[0] != 0,
+                                    [BUCKET_ENCRYPT] = values->encrypts,
                                     [BUCKET_VERSIONING] = values->versioning,
                                     [BUCKET_RETENTION] = values->retention != RETENTION_NONE,
                                     [BUCKET_EXPIRE] = values->expire_days != 0,
@@ -288,6 +292,9 @@ static const char *effect_of(const struct bucket_values *values, enum bucket_fie
         return "Uploads are refused once objects, old versions and open uploads exceed it.";
     case BUCKET_NOTIFY:
         return "An event is sent for every object that is created, deleted or expired.";
+    case BUCKET_ENCRYPT:
+        return "New objects are encrypted, and existing ones stay as they are. Encrypted objects "
+               "are lost if you lose both the root password and the system disks.";
     case BUCKET_VERSIONING:
         return "Overwritten and deleted objects are kept as old versions.";
     case BUCKET_RETENTION:
@@ -318,6 +325,8 @@ void bucket_values_explain(struct buf *out, const struct bucket_values *values,
     else if (field == BUCKET_VERSIONING)
         buf_adds(out, "Overwriting, deleting or expiring a new object destroys it. Existing old "
                       "versions remain.");
+    else if (field == BUCKET_ENCRYPT)
+        buf_adds(out, "Objects that are already encrypted stay encrypted.");
     else if (field == BUCKET_RETENTION)
         buf_adds(out, "Versions that are already locked stay locked.");
     else if (field == BUCKET_CORS)

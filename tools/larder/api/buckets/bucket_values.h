@@ -15,6 +15,7 @@ struct buf;
 enum bucket_field {
     BUCKET_QUOTA,      /* "10G" */
     BUCKET_NOTIFY,     /* "thumbs", or several webhook targets with commas between them */
+    BUCKET_ENCRYPT,    /* "on" */
     BUCKET_VERSIONING, /* "on" */
     BUCKET_RETENTION,  /* "30d", which means governance mode, "compliance 30d" or "compliance:7y" */
     BUCKET_EXPIRE,     /* "30" or "30d" */
@@ -34,7 +35,7 @@ struct bucket_values {
     bool has[BUCKET_FIELDS]; /* The fields that were read, or that are to be changed. */
     uint64_t quota;
     char targets[BUCKET_TARGETS_SIZE]; /* Separated by commas. */
-    bool versioning;
+    bool encrypts, versioning;
     enum retention_mode retention;
     unsigned retention_days, retention_years; /* At most one of the two is not 0. */
     unsigned expire_days, expire_old_days;
