@@ -29,7 +29,7 @@ ENVIRONMENT = {
 @contextlib.contextmanager
 def new_store(b, name, programs=means.BIN, sync="none"):
     store, port = means.Store(b.folder(name), sync, volumes=1, subvolumes=1, programs=programs), free_port()
-    store.master.argv += ["--s3", str(port)]
+    store.master.argv += ["--s3", str(port), "--overwrite"]
     store.s3_url = "http://127.0.0.1:%d" % port
     try:
         store.start()
@@ -146,7 +146,10 @@ def import_versions(b, versions: int) -> tuple[float, float]:
 
 
 def history_rows(b) -> None:
-    """The three rows share their measurements."""
+    """The three rows share their measurements, which take several minutes."""
+    if not b.full and not b.wanted:
+        return
+
     few, many = 20000, 200000
     of_versions = functools.cache(functools.partial(import_versions, b))
 
