@@ -98,7 +98,7 @@ class ObjectsTest(BrowserCase):
         self.type("#picker", "\n".join(str(folder / name) for name in files))
 
     def expect_uploaded(self, folder, files):
-        button_label = "uploads.querySelector('button').innerText"
+        button_label = "uploads.querySelector('#stop').innerText"
         # The browser can take minutes for 200 uploads.
         wait_for("the uploads end", lambda: self.browser.value(button_label) == "Close",
                  within=300 * SLOW, every=0.5)

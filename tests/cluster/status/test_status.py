@@ -71,7 +71,7 @@ class VerdictTest(ClusterTest):
 
         details = cluster.run_larder("status", exit_status=1).stdout
 
-        self.assertIn("The volume server does not respond", details)
+        self.assertRegex(details, "The volume server of .* has not responded .* process is stopped")
         self.assertNotIn("disk replace", details)
 
     def test_the_verdict_worsens_with_each_volume_that_is_down(self):

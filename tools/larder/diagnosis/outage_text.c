@@ -631,7 +631,8 @@ bool outage_text_replace_advice(struct buf *out, const struct store_status *stat
                                 const struct volume_list *volumes,
                                 const struct status_problem *problem, time_t now)
 {
-    if (problem->code != PROBLEM_CODE_VOLUMES_UNAVAILABLE ||
+    /* Without a quorum, or during a takeover, the master's advice is about more than the cause. */
+    if (problem->code != PROBLEM_CODE_VOLUMES_UNAVAILABLE || status->takeover ||
         problems_find(&status->problems, PROBLEM_CODE_NO_QUORUM))
         return false;
 
