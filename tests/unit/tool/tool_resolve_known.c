@@ -357,7 +357,7 @@ TEST(generation_0_after_the_backup_overwrites_the_key)
     ck_assert_str_eq(got.record.md5, MD5_B);
 }
 
-TEST(generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown)
+TEST(generation_0_is_kept_if_the_time_of_the_backup_is_unknown)
 {
     SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
     backup_ms = 0;
@@ -365,8 +365,8 @@ TEST(generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown)
 
     reconcile();
 
-    ck_assert_int_eq(got.change, RESOLVE_DELETED);
-    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 2);
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
 }
 
 TEST(generation_0_after_the_backup_ends_a_deletion)
