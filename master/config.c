@@ -7,6 +7,7 @@
  */
 #include "master/config.h"
 
+#include <fcntl.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
@@ -18,6 +19,7 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/cores.h"
+#include "common/base/files/durable.h"
 #include "common/base/options/options_groups.h"
 #include "common/base/text.h"
 #include "common/format/erasure/code_option.h"
@@ -26,6 +28,7 @@
 #include "common/format/placement/placement.h"
 #include "common/http/server/http_proxies.h"
 #include "common/http/server/own_users.h"
+#include "common/store_key/key_ring.h"
 
 enum { DAY_MS = 86400000, ABANDON_AFTER_MS = 7 * DAY_MS };
 /* With any code, an object above this size has no empty fragment. */
@@ -159,8 +162,14 @@ static const struct option_spec specs[] = {
      "address, with the port of --s3)"},
     {"client-keys", 0, OPTION_FLAG, &parsed.client_keys, 0, 0, NULL, NULL,
      "let S3 clients encrypt objects with their own keys (SSE-C) (default: off)"},
+    {"store-key", 0, OPTION_FLAG, &parsed.store_key, 0, 0, NULL, NULL,
+     "encrypt with a key that follows from --secret, which must be on no data disk (default: only "
+     "under 'larder server', if that is safe)"},
+    {"key-ring", 0, OPTION_TEXT, &parsed.key_ring, 0, 0, NULL, "FILE",
+     "also decrypt with the keys in this file of a data directory (default: only with those in the "
+     "index)"},
     {"allow-unencrypted", 0, OPTION_FLAG, &parsed.allow_unencrypted, 0, 0, NULL, NULL,
-     "store uploads that ask for AES256 as plain text if a volume lacks --encrypted-disks "
+     "store uploads that ask for AES256 as plain text if the store cannot encrypt them "
      "(default: refuse them)"},
     {"abandon-after", 0, OPTION_DURATION, &parsed.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
      "delete multipart uploads left open this long (default: 7d)"},
@@ -226,7 +235,8 @@ static const struct option_group help_groups[] = {
      "socket-dir all-users"},
     {"Redundancy and repair", "min-replicas erasure md5sum voltimeout down-after repair-share "
                               "audit-days wake-hours orphan-after grace"},
-    {"S3 and events", "s3- client-keys allow-unencrypted abandon-after webhooks webhook-"},
+    {"S3 and events",
+     "s3- client-keys store-key key-ring allow-unencrypted abandon-after webhooks webhook-"},
     {"Access log", "access-log access-log-"},
     {"Single sign-on", "oidc-"},
     {"Several masters", "cluster cluster- session-ttl log-retain stale-reads join"},
@@ -502,6 +512,22 @@ static bool check_volumes_are_closed(const struct config *config)
         "instead; see larder-services(7)");
 }
 
+/* The cluster secret's own key comes first; see store_key_current(). */
+static bool load_store_keys(struct config *config)
+{
+    struct key_ring *ring = key_ring_of_process();
+    (void)key_ring_add_secret(ring, secret_of_process());
+    (void)key_ring_add_previous_secret(ring);
+    if (!options_drop_if_empty(&config->key_ring))
+        return true;
+
+    SCOPED_BUF wrapped = {};
+    if (!config->secret || durable_read(AT_FDCWD, config->key_ring, &wrapped))
+        return false;
+    (void)key_ring_unwrap(ring, buf_text(&wrapped), secret_of_process());
+    return true;
+}
+
 /* Fills in the remaining defaults, validates the options, and loads the cluster secret and the TLS
  * files. Prints an error and returns false on failure. */
 static bool finish_config(struct config *config)
@@ -548,6 +574,10 @@ static bool finish_config(struct config *config)
     if (!secret_setup(config->secret, secret_error) ||
         !secret_setup_previous(config->previous_secret, secret_error))
         return usage_error(secret_error);
+    if (config->store_key && (!config->credentials || !config->secret))
+        return usage_error("--store-key needs --credentials FILE and --secret FILE");
+    if (!load_store_keys(config))
+        return usage_error("--key-ring needs a readable file, and its secret in --secret FILE");
     if (options_drop_if_empty(&config->socket_dir) && !secret_is_set())
         return usage_error("--socket-dir requires --secret");
     if (!config->all_users && !own_users_require())

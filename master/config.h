@@ -88,6 +88,8 @@ struct config {
 
     bool all_users;         /* Strangers are served too (own_users.h). */
     bool protected_volumes; /* --credentials needs no --secret, even on the network. */
+    bool store_key;         /* The store's key may encrypt, whatever the roster says. */
+    char *key_ring;         /* A file with a wrapped key ring, or NULL. */
     bool allow_unencrypted; /* An upload may ask for AES256 even if a disk is not encrypted. */
     bool client_keys;       /* New objects may be encrypted with a client's key. */
 };

@@ -27,6 +27,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/server/http_latency.h"
 #include "common/http/server/http_server.h"
+#include "common/protocol/key_ring_report.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/store_backup.h"
 #include "master/admin/activity.h"
@@ -44,7 +45,6 @@
 #include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 #include "master/shards/shard_requests.h"
-#include "master/volumes/undeclared.h"
 
 /* Sets of methods. HEAD is handled like GET, and the HTTP server leaves out the body. A route for
  * POST accepts PUT too. */
@@ -165,9 +165,10 @@ static const struct route routes[] = {
     {GET, PERMIT_ADMIN, ROUTE_SHARDS, .start = shards_show},
     /* api/permit.c also requires the keys permission for this path. */
     {GET, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_show,
-     ON_ADMIN("revision? export? links? sealed? "), .reads_index = true},
+     ON_ADMIN("revision? export? links? key-ring? sealed? "), .reads_index = true},
     {POST, PERMIT_ADMIN, ROUTE_ACCOUNTS, accounts_edit,
-     ON_ADMIN("merge access? group? links? rotate? discard? import? force? tagged? sealed? ")},
+     ON_ADMIN(
+         "merge access? group? links? rotate? discard? import? key-ring? force? tagged? sealed? ")},
     /* api/permit.c has rules of its own for these two paths. */
     {GET, PERMIT_ADMIN, ROUTE_STORE_BACKUP, store_backup_start, .reads_index = true},
     {GET, PERMIT_ADMIN, ROUTE_OFFSITE, offsite_route_start, .reads_index = true},
@@ -264,19 +265,6 @@ static const struct route *find_key_route(const struct http_request *req)
     return route;
 }
 
-/* Refuses a PUT and returns false if it asks for an encryption that the disks do not provide. */
-static bool check_encryption(const struct worker *worker, struct http_request *req)
-{
-    if (http_request_method(req) != HTTP_PUT)
-        return true;
-
-    const char *why = NULL;
-    enum status st = undeclared_check_upload(worker->master, http_request_head(req), &why);
-    if (st)
-        http_reply_status(req, st, why);
-    return !st;
-}
-
 /* Reads the key from the path. If that is invalid, this responds, and returns false. */
 static bool read_key(struct http_request *req, struct key *key)
 {
@@ -303,8 +291,6 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
     if (!read_key(req, &key))
         return;
     if (!supported_on_key(req, route->parameters))
-        return;
-    if (!check_encryption(worker, req))
         return;
 
     if (route->on_key == get_start && relay_is_wanted(worker->master->config, req))
@@ -350,8 +336,9 @@ static void dispatch(struct worker *worker, struct http_request *req, const stru
 static bool is_local(const struct http_request *req, const struct route *route)
 {
     const struct http_head *head = http_request_head(req);
-    /* `larder server` asks for the revision every second, and does not mind an older one. */
-    bool polls = route->start == accounts_show && http_request_has(req, "revision");
+    /* `larder server` asks for these two every second, and does not mind older ones. */
+    bool polls = route->start == accounts_show &&
+                 (http_request_has(req, "revision") || http_request_has(req, KEY_RING_QUERY));
     return key_is_admin(head->path, head->path_len) && head->path_len > strlen(KEY_ADMIN) &&
            (!route->reads_index || polls) && !http_request_has(req, "rows");
 }

@@ -395,6 +395,11 @@ bool secret_read(struct cluster_secret *secret, const char *path, char why[SECRE
     return read_key("--secret", path, secret->key, why);
 }
 
+bool secret_from_content(struct cluster_secret *secret, const struct buf *content)
+{
+    return content->len && !derive_key(content, secret->key);
+}
+
 bool secret_setup(const char *path, char why[SECRET_WHY])
 {
     static struct http_signer signer = {.sign = sign_request};

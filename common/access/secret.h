@@ -37,6 +37,8 @@ const struct cluster_secret *secret_of_process(void);
 /* Reads a secret like secret_setup(), but does not make it the secret of the process. */
 [[nodiscard]] bool secret_read(struct cluster_secret *secret, const char *path,
                                char why[SECRET_WHY]);
+/* Does the same with a file's content. Returns false if that is no valid secret. */
+[[nodiscard]] bool secret_from_content(struct cluster_secret *secret, const struct buf *content);
 /* Appends the signature to a request's header lines. Returns false if the path is invalid, or if
  * OpenSSL fails. */
 [[nodiscard]] bool secret_sign(const struct cluster_secret *secret, struct buf *lines,

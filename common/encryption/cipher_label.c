@@ -65,7 +65,10 @@ bool cipher_label_mask(const struct cipher_label *label, const struct client_key
 bool cipher_label_make(struct cipher_label *label, const struct client_key *key,
                        const struct key *name, const unsigned char *id, bool is_upload)
 {
-    *label = (struct cipher_label){.kind = is_upload ? CIPHER_UPLOAD : CIPHER_SINGLE};
+    *label = (struct cipher_label){.kind = is_upload ? CIPHER_UPLOAD : CIPHER_SINGLE,
+                                   .has_store_key = key->is_of_store};
+    if (key->is_of_store)
+        memcpy(label->key_id, key->id, sizeof label->key_id);
     if (id)
         memcpy(label->id, id, OBJECT_ID_SIZE);
     else if (RAND_bytes(label->id, OBJECT_ID_SIZE) != 1)
@@ -87,7 +90,9 @@ static void add_word(struct buf *line, const unsigned char *bytes, size_t len)
 
 static void add_line(struct buf *lines, const char *header, const struct cipher_label *label)
 {
-    buf_addf(lines, "%s: 1", header);
+    buf_addf(lines, "%s: %c", header, label->has_store_key ? '2' : '1');
+    if (label->has_store_key)
+        add_word(lines, label->key_id, sizeof label->key_id);
     add_word(lines, label->id, sizeof label->id);
     add_word(lines, label->check, sizeof label->check);
     add_word(lines, label->name, sizeof label->name);
@@ -151,8 +156,11 @@ static bool read_word(const char **at, unsigned char *bytes, size_t len)
 bool cipher_label_parse(struct cipher_label *label, const char *text)
 {
     unsigned char word[CLIENT_KEY_SIZE];
+    char format = *text++;
     *label = (struct cipher_label){.kind = CIPHER_SINGLE};
-    if (*text++ != '1' || !read_word(&text, label->id, sizeof label->id) ||
+    label->has_store_key = format == '2' && read_word(&text, label->key_id, sizeof label->key_id);
+    if ((format != '1' && !label->has_store_key) ||
+        !read_word(&text, label->id, sizeof label->id) ||
         !read_word(&text, label->check, sizeof label->check) ||
         !read_word(&text, label->name, sizeof label->name))
         return false;
@@ -189,6 +197,12 @@ bool cipher_label_read(struct cipher_label *label, const struct meta *meta)
 bool meta_is_encrypted(const struct meta *meta)
 {
     return find(meta, STORED_ENCRYPTED) != NULL;
+}
+
+bool meta_has_store_key(const struct meta *meta)
+{
+    const char *label = find(meta, STORED_ENCRYPTED);
+    return label && *label == '2';
 }
 
 uint64_t meta_client_size(const struct meta *meta)

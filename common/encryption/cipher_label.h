@@ -10,6 +10,8 @@
  * layout (segments.h). It comes from the layout key, because a client need not send its own key to
  * complete an upload. The layout key decrypts nothing, and is deleted with the marker.
  *
+ * With the store's key (key_ring.h), each form begins with "2 KEY-ID" instead of "1".
+ *
  * A part's frames have the ID of the upload. The ID in the part's own label only masks its
  * checksum.
  */
@@ -28,10 +30,14 @@ struct cipher_label {
     enum { CIPHER_SINGLE, CIPHER_UPLOAD, CIPHER_JOINED } kind;
     unsigned char id[OBJECT_ID_SIZE], check[CLIENT_KEY_SIZE], name[NAME_DIGEST_SIZE];
     unsigned char layout_key[CLIENT_KEY_SIZE], layout_seal[CLIENT_KEY_SIZE];
+    bool has_store_key;
+    unsigned char key_id[STORE_KEY_ID_SIZE];
     const char *layout; /* This points into the parsed text. */
 };
 
 [[nodiscard]] bool meta_is_encrypted(const struct meta *meta);
+/* Returns whether the object is encrypted with the store's key, and not with a client's. */
+[[nodiscard]] bool meta_has_store_key(const struct meta *meta);
 /* Returns the size that clients see, whether or not the object is encrypted. */
 uint64_t meta_client_size(const struct meta *meta);
 

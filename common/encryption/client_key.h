@@ -1,14 +1,17 @@
 /* The key that a client sends to have an object encrypted (SSE-C). It is never stored, and is used
- * only to derive other keys; see larder-files(5), 'Encrypted objects'. */
+ * only to derive other keys; see larder-files(5), 'Encrypted objects'. The store's key (key_ring.h)
+ * can take its place. */
 #pragma once
 
 #include <stddef.h>
 
-enum { CLIENT_KEY_SIZE = 32, OBJECT_ID_SIZE = 16 };
+enum { CLIENT_KEY_SIZE = 32, OBJECT_ID_SIZE = 16, STORE_KEY_ID_SIZE = 8 };
 
 struct client_key {
     bool is_set;
     unsigned char bytes[CLIENT_KEY_SIZE];
+    bool is_of_store;
+    unsigned char id[STORE_KEY_ID_SIZE]; /* Only the store's keys have an ID. */
 };
 
 /* HKDF's info is `purpose`, followed by the SHA-256 of `context`. The context is hashed, because

@@ -108,8 +108,7 @@ bool entry_op_uses_fragments(const struct entry_op *op)
     return memcmp(op->key, INDEX_WORK, 2) == 0 && memcmp(op->value, "W2\n", 3) == 0;
 }
 
-/* Returns true if the operation stores the metadata of an object that a client's key has
- * encrypted. */
+/* Returns true if the operation stores the metadata of an encrypted object. */
 static bool uses_client_keys(const struct entry_op *op)
 {
     return op->value && op->key_len > strlen(INDEX_META) &&
@@ -117,11 +116,22 @@ static bool uses_client_keys(const struct entry_op *op)
            contains(op->value, op->value_len, "\n" STORED_ENCRYPTED ": ");
 }
 
+/* Returns true if the operation stores the key ring, or the metadata of an object that has the
+ * store's key. An earlier master would store plain text in a bucket with default encryption. */
+static bool uses_store_key(const struct entry_op *op)
+{
+    static const char settings[] = INDEX_BUCKET "admin";
+    if (op->value && text_equals(op->key, op->key_len, settings))
+        return contains(op->value, op->value_len, "\"key-ring\":");
+    return uses_client_keys(op) && contains(op->value, op->value_len, "\n" STORED_ENCRYPTED ": 2 ");
+}
+
 unsigned entry_op_marks(const struct entry_op *op)
 {
     return (entry_op_uses_versions(op) ? FORMAT_VERSIONS : 0U) |
            (entry_op_uses_fragments(op) ? FORMAT_FRAGMENTS : 0U) |
-           (uses_client_keys(op) ? FORMAT_CLIENT_KEYS : 0U);
+           (uses_client_keys(op) ? FORMAT_CLIENT_KEYS : 0U) |
+           (uses_store_key(op) ? FORMAT_STORE_KEY : 0U);
 }
 
 /* --- Entries --- */
@@ -154,6 +164,8 @@ static char format_of(const struct entry *entry)
     while (entry->ops_len && entry_next_op(&at, entry->ops + entry->ops_len, &op))
         marks |= entry_op_marks(&op);
 
+    if (marks & FORMAT_STORE_KEY)
+        return '6';
     if (marks & FORMAT_CLIENT_KEYS)
         return '5';
     if (marks & FORMAT_FRAGMENTS)

@@ -5,7 +5,7 @@
 #include <string.h>
 
 /* Item N is the name of the mark 1 << N. */
-static const char *const names[] = {"versions", "fragments", "client-keys"};
+static const char *const names[] = {"versions", "fragments", "client-keys", "store-key"};
 enum { NAMES = countof(names) };
 
 const char *format_marks_text(unsigned marks, char separator, char text[FORMAT_MARKS_TEXT])

@@ -6,8 +6,16 @@
 #pragma once
 
 /* Backups store these numbers. */
-enum format_mark { FORMAT_VERSIONS = 1, FORMAT_FRAGMENTS = 2, FORMAT_CLIENT_KEYS = 4 };
-enum { FORMAT_MARKS_ALL = 7, FORMAT_MARKS_TEXT = sizeof " versions fragments client-keys" };
+enum format_mark {
+    FORMAT_VERSIONS = 1,
+    FORMAT_FRAGMENTS = 2,
+    FORMAT_CLIENT_KEYS = 4,
+    FORMAT_STORE_KEY = 8 /* Disks do not need this mark, because they treat both keys alike. */
+};
+enum {
+    FORMAT_MARKS_ALL = 15,
+    FORMAT_MARKS_TEXT = sizeof " versions fragments client-keys store-key"
+};
 
 /* Writes the name of each mark after a `separator`, and returns `text`. */
 const char *format_marks_text(unsigned marks, char separator, char text[FORMAT_MARKS_TEXT]);

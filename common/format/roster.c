@@ -1,6 +1,7 @@
 /* Converts the roster to and from JSON, and answers questions about it. */
 #include "common/format/roster.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -255,6 +256,8 @@ struct roster_edit roster_read_edit(const struct json *object)
     return edit;
 }
 
+static const char *const secrets_names[] = {"", "on-disks", "exposed", "without-copy", "apart"};
+
 static bool read_machine(struct roster *roster, const struct json *json)
 {
     struct roster_machine m = {.volumes = (char *)string_member(json, "volumes"),
@@ -277,6 +280,10 @@ static bool read_machine(struct roster *roster, const struct json *json)
                  json_copy_text(json, "alert_failure", m.alert_failure, sizeof m.alert_failure);
     if (!valid)
         return false;
+
+    for (enum roster_secrets i = 0; i < countof(secrets_names); i++)
+        if (!strcmp(string_member(json, "secrets"), secrets_names[i]))
+            m.secrets = i;
 
     const struct json *lines = json_member(json, "lines");
     m.names_lines = json_is_list(lines);
@@ -422,6 +429,7 @@ static void add_machine(struct buf *out, const struct roster_machine *machine)
     add_text(out, "set_aside", machine->set_aside);
     add_text(out, "alert_failure", machine->alert_failure);
     add_text(out, "settings", machine->settings);
+    add_text(out, "secrets", secrets_names[machine->secrets]);
     if (machine->stopped)
         json_put_bool(out, "stopped", true);
 

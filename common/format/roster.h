@@ -89,6 +89,15 @@ struct roster_edit {
     char host[VOLUME_NAME_MAX + 1]; /* The machine on which it was made, or "". */
 };
 
+/* How a machine keeps the store's secrets. The store's key encrypts only if all keep them apart. */
+enum roster_secrets {
+    SECRETS_UNSTATED,     /* The machine runs release 1.8.0. */
+    SECRETS_ON_DISKS,     /* Its data disks have them. */
+    SECRETS_EXPOSED,      /* Its data disks have had the present ones. */
+    SECRETS_WITHOUT_COPY, /* They would be lost with its system disk. */
+    SECRETS_APART
+};
+
 struct roster_machine {
     char id[IDENTITY_SIZE + 1];
     char address[VOLUME_NAME_MAX + 1]; /* The HOST:PORT of its master, even if it runs none. */
@@ -102,6 +111,7 @@ struct roster_machine {
     char alert_failure[ROSTER_REASON_SIZE];
     /* roster_digest_settings() for the settings with which its master runs, or "" if unknown. */
     char settings[ROSTER_DIGEST_SIZE];
+    enum roster_secrets secrets;
     bool stopped; /* While the cluster dissolves, the machine has stopped its master. */
     /* The settings whose value one of its lines gives. Release 1.7.0 does not keep this. */
     bool names_lines, has_line[SHARED_SETTINGS];

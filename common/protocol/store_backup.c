@@ -71,6 +71,7 @@ static void wire_backup(struct wire *wire, struct store_backup *backup)
     wire_settings(wire, &backup->settings);
     backup->keys = wire_choice(wire, "key_export", backup->keys, keys_names);
     wire_text_if_any(wire, "encrypted", &backup->encrypted);
+    wire_text_if_any(wire, "key_ids", &backup->key_ids);
 }
 
 void store_backup_write(struct buf *out, const struct store_backup *backup)
@@ -104,6 +105,7 @@ static void wire_content(struct wire *wire, struct backup_content *content)
     wire_text(wire, "store", &content->store);
     wire_uint(wire, "saved_ms", &content->time_ms);
     wire_settings(wire, &content->settings);
+    wire_text_if_any(wire, "key_ring", &content->key_ring);
 }
 
 bool store_backup_encrypt(const struct backup_content *content, const char *password,

@@ -1,9 +1,9 @@
 /*
  * The response to GET ROUTE_STORE_BACKUP, which each night of an offsite copy keeps unchanged.
  *
- * Its *content* has the store's settings and its access keys, and is encrypted with the root
- * password. The settings are repeated in the clear, for people who lack that password. Whoever can
- * write to the copy can forge those, so no program may apply them.
+ * Its *content* has the store's settings, its access keys and its key ring, and is encrypted with
+ * the root password. The settings are repeated in the clear, for people who lack that password.
+ * Whoever can write to the copy can forge those, so no program may apply them.
  */
 #pragma once
 
@@ -34,13 +34,15 @@ struct store_backup {
     struct backup_settings settings;
     enum backup_keys keys;
     const char *encrypted; /* The content in base64, or "". */
+    const char *key_ids;   /* key_ring_list_ids() for the content's ring, or "". */
 };
 
 struct backup_content {
     const char *store; /* The ID in the store's lineage. */
     uint64_t time_ms;
     struct backup_settings settings;
-    const char *export; /* See common/access/accounts/account_export.h. */
+    const char *key_ring; /* The plain form; see common/store_key/key_ring.h. */
+    const char *export;   /* See common/access/accounts/account_export.h. */
 };
 
 /* Says whether a root password, which is "" if there is none, may encrypt the content. */

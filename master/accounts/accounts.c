@@ -23,8 +23,11 @@
 #include "common/base/lock.h"
 #include "common/base/log.h"
 #include "common/base/loop.h"
+#include "common/store_key/key_ring.h"
+#include "master/accounts/root_password.h"
 #include "master/buckets/encrypted_accounts.h"
 #include "master/buckets/policy.h"
+#include "master/buckets/stored_key_ring.h"
 #include "master/buckets/table.h"
 #include "master/cluster/cluster.h"
 #include "master/config.h"
@@ -355,6 +358,9 @@ static bool compute(struct master *master)
     struct stored_accounts stored = {};
     SCOPED_BUF lines = {};
 
+    /* The key ring is among the inputs, because it has the same settings. */
+    (void)key_ring_unwrap(key_ring_of_process(), stored_key_ring_text(master), secret_of_process());
+
     const char *why = accounts_read_stored(master, &stored);
     accounts->percent_full = account_space_percent(&stored.table, ACCOUNTS_TABLE_MAX);
     accounts->needs_rotation = account_rotation_is_due(&stored.table) ||
@@ -399,6 +405,10 @@ static bool compute(struct master *master)
     /* Without any account in the file or in the index, the store's accounts have yet to arrive. */
     if (!why && !lines.len && !stored.number)
         why = NOT_RECEIVED;
+
+    enum backup_keys root_password = root_password_judge(&stored.table);
+    master->root_password =
+        why && root_password == BACKUP_KEYS_NO_PASSWORD ? BACKUP_KEYS_UNKNOWN : root_password;
 
     bool ok = credentials_replace(accounts->in_force, &lines, why);
     /* Set the era (account_rotation.h) last, so that no request gets the new era with an old secret

@@ -17,7 +17,9 @@
 #include "common/base/json.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/links.h"
+#include "master/accounts/root_password.h"
 #include "master/buckets/policy.h"
+#include "master/buckets/stored_key_ring.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -98,10 +100,19 @@ static enum status apply(const struct master *master, struct account_table *tabl
     else if (role == SOURCE_MIRROR)
         st = accounts_merge_file(master, table);
 
+    bool protects_key =
+        stored_key_ring_exists(master) && root_password_judge(table) == BACKUP_KEYS_ENCRYPTED;
     if (!st)
         st = account_request_apply(request, table, &others, why);
     account_table_free(&others);
-    return st;
+    if (st || !protects_key || root_password_judge(table) == BACKUP_KEYS_ENCRYPTED)
+        return st;
+
+    buf_addf(why,
+             "the store must keep a root password of at least %d characters, because that protects "
+             "the key of its encrypted objects",
+             BACKUP_PASSWORD_MIN);
+    return ST_CONDITION;
 }
 
 /* Refuses a policy that is invalid. */

@@ -3,10 +3,10 @@
 
 #include <string.h>
 
-#include "common/access/accounts/account_text.h"
 #include "common/protocol/store_backup.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
+#include "master/accounts/root_password.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
 #include "master/config.h"
@@ -43,22 +43,6 @@ static const char *read_store(const struct master *master, struct account_table 
     return accounts_read_all(master, all);
 }
 
-/* Appends the secret key of any root access key. Returns false if its line is invalid. */
-static bool add_root_password(const struct account_table *all, struct buf *password)
-{
-    const struct account_entry *entry = all->first;
-    while (entry && !account_line_is_root(entry->line))
-        entry = entry->next;
-    if (!entry)
-        return true;
-
-    SCOPED_ACCOUNT_TEXT root = {};
-    if (account_request_find(all, entry->name, &root))
-        return false;
-    buf_adds(password, buf_text(&root.secret));
-    return true;
-}
-
 const char *accounts_export(const struct master *master, struct buf *out, struct buf *root_password)
 {
     struct account_table all = {};
@@ -67,7 +51,7 @@ const char *accounts_export(const struct master *master, struct buf *out, struct
     const char *why = read_store(master, &all, &guards);
     if (!why && !account_export(&all, buf_text(&guards), out))
         why = ACCOUNTS_INVALID;
-    if (!why && root_password && !add_root_password(&all, root_password))
+    if (!why && root_password && !root_password_find(&all, root_password))
         why = ACCOUNTS_INVALID;
 
     account_table_free(&all);
@@ -77,11 +61,10 @@ const char *accounts_export(const struct master *master, struct buf *out, struct
 bool accounts_lack_backup_password(const struct master *master)
 {
     struct account_table all = {};
-    SCOPED_BUF password = {};
     bool has_keys = !accounts_read_all(master, &all) && all.first;
-    (void)add_root_password(&all, &password); /* An invalid line counts as no password. */
+    bool is_strong = root_password_judge(&all) == BACKUP_KEYS_ENCRYPTED;
     account_table_free(&all);
-    return has_keys && store_backup_judge_password(buf_text(&password)) != BACKUP_KEYS_ENCRYPTED;
+    return has_keys && !is_strong;
 }
 
 /* Copies the entries that an import has added into the table that will be stored. */

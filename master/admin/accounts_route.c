@@ -3,7 +3,7 @@
  * the accounts or, with ?revision, describes the stored ones, or exports them (?export), or lists
  * the lasting links (?links). A POST changes one account, group (?group) or link (?links), merges a
  * file (?merge), imports an export (?import), rotates all accounts (?rotate) or discards all
- * accounts (?discard). For ?access, see access_route.h.
+ * accounts (?discard). For ?access, see access_route.h, and for ?key-ring, key_ring_route.h.
  *
  * Secret keys cross the network in these requests. They therefore need TLS or loopback, unless the
  * client has the cluster secret and encrypts the bodies with it (?sealed).
@@ -27,6 +27,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
+#include "common/protocol/key_ring_report.h"
 #include "common/protocol/reports/access_report.h"
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
@@ -35,9 +36,11 @@
 #include "master/accounts/rotation.h"
 #include "master/admin/access_route.h"
 #include "master/admin/admin.h"
+#include "master/admin/key_ring_route.h"
 #include "master/admin/link_check.h"
 #include "master/buckets/access_settings.h"
 #include "master/buckets/policy.h"
+#include "master/buckets/stored_key_ring.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/input.h"
@@ -282,6 +285,11 @@ static void show_links(const struct master *master, struct http_request *req)
 void accounts_show(struct worker *worker, struct http_request *req)
 {
     const struct master *master = worker->master;
+    if (http_request_has(req, KEY_RING_QUERY)) {
+        key_ring_route_show(worker, req, respond);
+        return;
+    }
+
     bool lists = !http_request_has(req, "revision");
     if (lists && !check_privacy(req))
         return;
@@ -301,7 +309,8 @@ void accounts_show(struct worker *worker, struct http_request *req)
 
     json_begin(&out);
     json_put_uint(&out, "revision", stored.table.revision);
-    json_put_bool(&out, "needs_previous_secret", stored.needs_reencryption);
+    json_put_bool(&out, "needs_previous_secret",
+                  stored.needs_reencryption || stored_key_ring_is_outdated(master));
     json_put_bool(&out, "needs_rotation", account_rotation_is_due(&stored.table));
     json_put_bool(&out, "separate_file", master->config->credentials_role == SOURCE_SEPARATE);
     if (!st && lists)
@@ -562,7 +571,7 @@ static const char *parse(struct editing *editing, const struct buf *text)
              DECRYPTED)
         return "the body is not encrypted with this master's cluster secret";
 
-    if (http_request_has(req, ACCESS_QUERY))
+    if (http_request_has(req, ACCESS_QUERY) || http_request_has(req, KEY_RING_QUERY))
         return NULL;
     if (http_request_has(req, "rotate")) {
         editing->change.edit = rotate_all;
@@ -672,6 +681,11 @@ static void begin(struct worker *worker, struct http_request *req, enum status s
     }
     if (http_request_has(req, ACCESS_QUERY)) {
         access_route_start(worker, req, &editing->body, respond);
+        editing_free(editing);
+        return;
+    }
+    if (http_request_has(req, KEY_RING_QUERY)) {
+        key_ring_route_merge(worker, req, &editing->body, respond);
         editing_free(editing);
         return;
     }

@@ -19,6 +19,7 @@
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_text.h"
 #include "common/protocol/routes.h"
+#include "common/store_key/masked_digests.h"
 #include "master/admin/admin.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -148,17 +149,20 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
     json_close_array(out);
 }
 
-/*
- * Returns true if the object seems to be encrypted, but the label that identifies its encryption
- * key is lost (lost_label.h).
- */
-static bool has_lost_label(struct index *index, const struct key *key, const struct record *rec)
+/* Says if an encrypted object has lost its label (lost_label.h), or if the store lacks its key. */
+static void add_encryption_faults(struct index *index, struct buf *out, const struct key *key,
+                                  const struct record *rec)
 {
     SCOPED_BUF text = {};
     struct meta meta;
-    if (!rec->location_count || !index_has_encrypted(index))
-        return false;
-    return !index_get_meta(index, key, rec, &text, &meta) && lost_label_is_in(meta.headers);
+    if (!rec->location_count || !index_has_encrypted(index) ||
+        index_get_meta(index, key, rec, &text, &meta))
+        return;
+
+    if (lost_label_is_in(meta.headers))
+        json_put_bool(out, "lost_label", true);
+    if (store_key_why_missing(&meta))
+        json_put_bool(out, "missing_key", true);
 }
 
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
@@ -197,8 +201,7 @@ static bool has_lost_label(struct index *index, const struct key *key, const str
         json_put_bool(out, "few", true);
     if (rec->md5_pending)
         json_put_uint(out, "md5_pending", rec->md5_pending);
-    if (has_lost_label(master->index, key, rec))
-        json_put_bool(out, "lost_label", true);
+    add_encryption_faults(master->index, out, key, rec);
     if (rec->suspect)
         json_put_bool(out, "suspect", true);
 

@@ -16,6 +16,7 @@
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
 #include "common/protocol/store_backup.h"
+#include "common/store_key/key_ring.h"
 #include "master/accounts/exports.h"
 #include "master/admin/admin.h"
 #include "master/context.h"
@@ -30,7 +31,7 @@ struct saving {
     struct index *index;
     struct http_request *req;
     struct pool_job job;
-    struct buf export, password;
+    struct buf export, password, key_ring, key_ids;
     struct buf response;
     enum status st;
 };
@@ -49,7 +50,8 @@ static struct {
 static bool encrypt_content(const struct backup_content *content, const char *password)
 {
     SCOPED_BUF input = {};
-    buf_addf(&input, "%s\n%s\n%s", password, content->store, content->export);
+    buf_addf(&input, "%s\n%s\n%s\n%s", password, content->store, content->key_ring,
+             content->export);
     for (size_t i = 0; i < SHARED_SETTINGS; i++)
         buf_addf(&input, "\n%s", content->settings.values[i]);
     if (loop_now_ms() < last.until_ms && buf_equal(&input, &last.input))
@@ -74,16 +76,20 @@ static enum status write_response(struct saving *saving, const struct backup_set
         return st;
 
     const char *password = buf_text(&saving->password);
-    struct store_backup backup = {
-        .settings = *settings, .keys = store_backup_judge_password(password), .encrypted = ""};
+    struct store_backup backup = {.settings = *settings,
+                                  .keys = store_backup_judge_password(password),
+                                  .encrypted = "",
+                                  .key_ids = ""};
     if (backup.keys == BACKUP_KEYS_ENCRYPTED) {
         const struct backup_content content = {.store = lineage.store,
                                                .time_ms = loop_wall_ms(),
                                                .settings = *settings,
+                                               .key_ring = buf_text(&saving->key_ring),
                                                .export = buf_text(&saving->export)};
         if (!encrypt_content(&content, password))
             return ST_INTERNAL;
         backup.encrypted = buf_text(&last.encrypted);
+        backup.key_ids = buf_text(&saving->key_ids);
     }
 
     store_backup_write(&saving->response, &backup);
@@ -148,6 +154,8 @@ static void finish(struct saving *saving, enum status st, const char *why)
 
     buf_free(&saving->export);
     buf_free(&saving->password);
+    buf_free(&saving->key_ring);
+    buf_free(&saving->key_ids);
     buf_free(&saving->response);
     free(saving);
 }
@@ -174,6 +182,12 @@ void store_backup_start(struct worker *worker, struct http_request *req)
         (struct saving){.index = worker->master->index,
                         .req = req,
                         .job = {.run = save, .done = saved, .arg = saving, .loop = worker->loop}};
+
+    /* The present key is saved even before its first use, which may precede the next night. The IDs
+     * are listed first, because the ring may grow meanwhile. */
+    key_ring_list_ids(key_ring_of_process(), &saving->key_ids);
+    key_ring_format(key_ring_of_process(), &saving->key_ring);
+
     const char *why = accounts_export(worker->master, &saving->export, &saving->password);
     if (why)
         finish(saving, ST_LAGGING, why);

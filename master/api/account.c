@@ -22,7 +22,7 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/client_address.h"
-#include "master/volumes/volumes.h"
+#include "master/volumes/store_key.h"
 
 /* Returns whether the sender may perform `action` on the keys that start with `prefix`. Policies
  * are asked only about a prefix that begins with "/BUCKET/". An account with policies may do
@@ -144,8 +144,11 @@ static const char *s3_public_url(char url[ADDRESS_URL_SIZE], const struct config
 
 static enum store_encryption encryption_of(const struct master *master)
 {
-    if (volumes_all_encrypted(master->volumes))
+    SCOPED_BUF why = {};
+    if (store_can_encrypt(master, &why))
         return ENCRYPTION_CONFIRMED;
+    if (store_key_examine(master, &why) == KEY_USE_UNKNOWN)
+        return ENCRYPTION_UNKNOWN;
     return master->config->allow_unencrypted ? ENCRYPTION_IGNORED : ENCRYPTION_REFUSED;
 }
 

@@ -16,6 +16,8 @@
 #include "common/base/alloc.h"
 #include "common/base/buf.h"
 #include "common/base/loop.h"
+#include "common/encryption/cipher_label.h"
+#include "common/format/format_marks.h"
 #include "common/format/network/scheme.h"
 #include "common/format/network/url.h"
 #include "common/format/objects/name.h"
@@ -31,6 +33,7 @@
 #include "master/index/cache/index_prefetch.h"
 #include "master/index/cache/record_cache.h"
 #include "master/index/index.h"
+#include "master/index/index_object.h"
 #include "master/index/trust.h"
 #include "master/objects/confirm.h"
 #include "master/objects/stored.h"
@@ -386,6 +389,20 @@ static void serve_live(struct worker *worker, struct http_request *req, const st
         reply_found(worker, req, key, found);
 }
 
+/* Only the master can decrypt an object that has the store's key. A store that has none is spared
+ * the lookup of the metadata. */
+static bool needs_decryption(struct worker *worker, const struct key *key)
+{
+    struct index *index = worker->master->index;
+    if (!(index_format_marks(index) & FORMAT_STORE_KEY))
+        return false;
+
+    SCOPED_RECORD rec = {};
+    struct meta meta;
+    return !index_get_object(index, key, &rec, &worker->scratch[1], &meta) &&
+           meta_has_store_key(&meta);
+}
+
 /* Looks up the key and responds, or starts a confirmation first. If a confirmation has just ended,
  * `checked` is the record that it examined and `replicas` has a bit for each confirmed replica.
  * Otherwise they are NULL and UINT64_MAX. If `may_wait` is set, a pending MD5 is awaited. */
@@ -406,6 +423,8 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         reply_missing(worker, req, key);
     else if (st)
         http_reply_status(req, st, NULL);
+    else if (needs_decryption(worker, key))
+        get_relayed(worker, req, key);
     else if (!found.view.md5[0] && may_wait && index_may_be_suspect(index, key))
         await_md5(worker, req, key);
     else

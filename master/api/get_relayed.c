@@ -12,8 +12,10 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
 #include "common/protocol/encrypted_reads.h"
+#include "common/store_key/masked_digests.h"
 #include "master/api/api.h"
 #include "master/api/edit_request.h"
+#include "master/api/upload_key.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/http/cors.h"
@@ -33,6 +35,7 @@ struct relayed_get {
     struct worker *worker;
     struct http_request *req;
     struct key key;
+    const struct client_key *store_key;
 };
 
 /* Ends a relay whose object has turned out not to need it, so that the request starts over. The
@@ -73,7 +76,7 @@ bool relay_is_wanted(const struct config *config, const struct http_request *req
     return relaying_of(config, req) != RELAY_NOTHING;
 }
 
-/* A HEAD may describe an encrypted object, but a GET cannot read it. */
+/* A HEAD may describe an object that has a client's key, but a GET cannot read it. */
 static enum status refuse_encrypted(struct http_request *req, const struct stored *object)
 {
     if (!meta_is_encrypted(&object->meta))
@@ -87,27 +90,39 @@ static enum status refuse_encrypted(struct http_request *req, const struct store
 static enum status check_object(void *arg, const struct stored *object, struct conditions *)
 {
     struct relayed_get *get = arg;
+    get->store_key = meta_store_key(&object->meta);
+    if (meta_has_store_key(&object->meta))
+        return store_key_verify(&object->meta, &object->key);
+
     bool relays_only_media = relaying_of(get->worker->master->config, get->req) == RELAY_MEDIA;
     if (relays_only_media && !stored_headers_is_media(object->meta.headers))
         return NEEDS_REDIRECT;
     return refuse_encrypted(get->req, object);
 }
 
-/* The native API accepts no encryption key. */
-static const struct client_key *no_key(void *)
+/* The native API accepts no encryption key from the client. */
+static const struct client_key *key_of(void *get)
 {
-    return NULL;
+    return ((struct relayed_get *)get)->store_key;
 }
 
 /* Adds the object's version, MD5 and stored headers to the response. larder's internal headers and
  * the properties (properties.h) are left out. */
 static void add_headers(void *arg, const struct stored *object, char *lines, int status)
 {
-    struct http_request *req = ((struct relayed_get *)arg)->req;
+    const struct relayed_get *get = arg;
+    struct http_request *req = get->req;
+    SCOPED_CLIENT_META shown = client_meta_of(&object->meta, object->rec.md5);
     if (object->version.kind || object->rec.naming == NAMING_VERSION)
         edit_request_add_version(req, (struct version_result){.id = stored_version(object)});
-    if (status == 200 && object->rec.md5[0])
-        http_reply_header(req, "Content-MD5", object->rec.md5);
+    if (status == 200 && shown.md5[0])
+        http_reply_header(req, "Content-MD5", shown.md5);
+
+    upload_key_confirm(req, get->store_key);
+    if (get->store_key) {
+        http_reply_headerf(req, HEADER_STORED_SIZE, "%" PRIu64, object->meta.stored_size);
+        http_reply_header(req, HEADER_STORED_MD5, object->rec.md5);
+    }
 
     for (const char *name, *text; stored_headers_next(&lines, &name, &text);) {
         bool is_public = stored_headers_accepts(name) && !properties_name(name) &&
@@ -129,6 +144,8 @@ static void finished(void *arg, enum status st, const struct stored *object)
         st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0];
     if (has_fallback || st == NEEDS_REDIRECT)
         route_by_key(get->worker, get->req, &get->key, get_start);
+    else if (st == ST_UNAVAILABLE && store_key_why_missing(&object->meta))
+        http_reply_status(get->req, st, store_key_why_missing(&object->meta));
     else if (st == ST_UNAVAILABLE)
         http_reply_status(get->req, st, stored_why_unavailable(object));
     else if (st)
@@ -139,7 +156,7 @@ static void finished(void *arg, enum status st, const struct stored *object)
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
     static const struct relay_endpoint endpoint = {.narrow = check_object,
-                                                   .key = no_key,
+                                                   .key = key_of,
                                                    .add_headers = add_headers,
                                                    .done = finished,
                                                    .asks_for_password = true,

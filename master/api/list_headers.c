@@ -28,6 +28,7 @@
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
 #include "common/protocol/reports/version_report.h"
+#include "common/store_key/masked_digests.h"
 #include "master/api/permit.h"
 #include "master/buckets/access.h"
 #include "master/context.h"
@@ -90,9 +91,12 @@ static void describe(struct listing *listing, const struct catalog_entry *from,
     entry->marker = from->marker;
 
     entry->size = from->size;
-    entry->encrypted_size = from->encrypted_size;
     entry->time_ms = from->time_ms;
-    entry->md5 = from->marker ? "" : from->md5;
+
+    bool seems_plain = from->has_store_key && !account_is_offsite_key(listing->sender);
+    const char *md5 = seems_plain ? from->plain_md5 : from->md5;
+    entry->encrypted_size = seems_plain ? 0 : from->encrypted_size;
+    entry->md5 = from->marker ? "" : md5;
 }
 
 static void write_page(struct listing *listing, struct buf *text)
@@ -170,7 +174,9 @@ static bool may_read_headers(const struct listing *listing, const struct stored 
 
     bool sees_ciphertext = listing->sender && account_may(listing->sender, RIGHT_CIPHERTEXT,
                                                           object->key.bytes, object->key.len);
-    if (meta_is_encrypted(&object->meta) && !sees_ciphertext)
+    bool shows_label =
+        !meta_has_store_key(&object->meta) || account_is_offsite_key(listing->sender);
+    if (meta_is_encrypted(&object->meta) && shows_label && !sees_ciphertext)
         return false;
     if (account_is_offsite_key(listing->sender))
         return true;
@@ -189,18 +195,29 @@ static bool has_lost_headers(const struct stored *object)
            lost_label_is_in(object->meta.headers);
 }
 
-/* Returns the encoded headers, without the two lines that only the index has. */
-static const char *copy_headers(struct listing *listing, const char *lines)
+static const char *keep_headers(struct listing *listing, const char *lines, size_t len)
 {
+    const char *encoded = encoded_copy(listing, lines, len);
+    listing->header_bytes += strlen(encoded);
+    return encoded;
+}
+
+/* Returns the encoded headers, without the two lines that only the index has. Only an offsite copy
+ * gets those of an object with the store's key as they are stored. */
+static const char *copy_headers(struct listing *listing, const struct meta *meta)
+{
+    SCOPED_CLIENT_META shown = client_meta_of(meta, "");
+    bool seems_plain = meta_has_store_key(meta) && !account_is_offsite_key(listing->sender);
+    const char *lines = seems_plain ? shown.meta.headers : meta->headers;
+
     SCOPED_BUF kept = {};
     for (const char *end; (end = strchr(lines, '\n')); lines = end + 1)
         if (!text_after_prefix(lines, IMPORT_STAMP ": ") &&
-            !text_after_prefix(lines, INDEXED_LABEL ": "))
+            !text_after_prefix(lines, INDEXED_LABEL ": ") &&
+            !(seems_plain && text_after_prefix(lines, STORED_ENCRYPTED ": ")))
             buf_add(&kept, lines, (size_t)(end + 1 - lines));
 
-    const char *encoded = encoded_copy(listing, buf_text(&kept), kept.len);
-    listing->header_bytes += strlen(encoded);
-    return encoded;
+    return keep_headers(listing, buf_text(&kept), kept.len);
 }
 
 static enum version_headers examine(struct listing *listing, size_t i, const struct stored *object)
@@ -214,7 +231,7 @@ static enum version_headers examine(struct listing *listing, size_t i, const str
 
     if (!may_read_headers(listing, object))
         return HEADERS_DENIED;
-    listing->entries[i].headers = copy_headers(listing, object->meta.headers);
+    listing->entries[i].headers = copy_headers(listing, &object->meta);
     return has_lost_headers(object) ? HEADERS_LOST : HEADERS_COMPLETE;
 }
 
@@ -253,7 +270,7 @@ static bool find_version(void *arg, size_t i)
     if (listed->marker && listed->kept_ms) {
         char line[sizeof STORED_MODIFIED + 24];
         (void)snprintf(line, sizeof line, STORED_MODIFIED ": %" PRIu64 "\n", listed->kept_ms);
-        listing->entries[i].headers = copy_headers(listing, line);
+        listing->entries[i].headers = keep_headers(listing, line, strlen(line));
     }
 
     struct key key;

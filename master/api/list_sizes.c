@@ -22,6 +22,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_text.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/reports/version_report.h"
 #include "master/api/api.h"
 #include "master/http/input.h"
@@ -51,13 +52,18 @@ static void add_object(struct buf *out, const struct catalog_entry *entry, bool 
     }
 
     json_put_uint(out, "size", entry->size);
-    if (entry->encrypted_size)
+    if (entry->has_store_key) {
+        json_put_uint(out, STORED_SIZE_MEMBER, entry->encrypted_size);
+        json_put_text(out, STORED_MD5_MEMBER, entry->md5);
+    } else if (entry->encrypted_size) {
         json_put_uint(out, ENCRYPTED_SIZE_MEMBER, entry->encrypted_size);
+    }
 
     /* A history shows when each version was stored, because `larder undo --at` relies on that. */
     uint64_t time_ms = entry->version.kind ? entry->time_ms : catalog_client_time_ms(entry);
     json_put_uint(out, "time", time_ms);
-    json_put_text(out, "md5", entry->marker ? "" : entry->md5);
+    const char *md5 = entry->has_store_key ? entry->plain_md5 : entry->md5;
+    json_put_text(out, "md5", entry->marker ? "" : md5);
     if (entry->is_readable)
         json_put_bool(out, "readable", true);
     if (has_default_acl)

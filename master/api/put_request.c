@@ -13,6 +13,7 @@
 #include <strings.h>
 
 #include "common/access/accounts/restore_key.h"
+#include "common/access/checksum.h"
 #include "common/access/digests.h"
 #include "common/access/signature.h"
 #include "common/base/alloc.h"
@@ -22,11 +23,15 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/http/http_source.h"
 #include "common/protocol/headers.h"
+#include "common/store_key/masked_digests.h"
 #include "master/api/api.h"
 #include "master/api/edit_request.h"
 #include "master/api/permit.h"
+#include "master/api/upload_key.h"
 #include "master/config.h"
 #include "master/context.h"
+#include "master/objects/encryption/cipher_source.h"
+#include "master/objects/encryption/encrypting.h"
 #include "master/objects/import_grant.h"
 #include "master/objects/put/put.h"
 
@@ -39,6 +44,7 @@ struct put_request {
     struct version_result version;
     bool has_claim;
     struct import_claim claim;
+    struct encrypting encrypting;
     struct buf headers;                /* the stored headers, which `op` points to */
     const struct http_body_sink *sink; /* the receiver of the body in objects/put/put.c */
     void *sink_arg;
@@ -122,6 +128,30 @@ static enum status add_claimed_headers(struct put_request *put)
     return ST_OK;
 }
 
+/* These two add the masked MD5 of an encrypted object, once its body has ended. */
+static const char *add_last_headers(void *arg)
+{
+    struct put_request *put = arg;
+    masked_digests_add(&put->headers, put->encrypting.md5, &(struct checksum_value){}, NULL, false);
+    return put->headers.data;
+}
+
+static void add_index_headers(void *arg, struct buf *lines)
+{
+    const struct put_request *put = arg;
+    masked_digests_add(lines, put->encrypting.md5, &(struct checksum_value){}, NULL, true);
+}
+
+/* Even an empty object needs its source, because it has a frame. */
+static enum status encrypt_body(struct put_request *put)
+{
+    masked_digests_hide_etag(&put->headers);
+    put->op.source = &put->body;
+    put->op.last_headers = add_last_headers;
+    put->op.add_index_headers = add_index_headers;
+    return encrypting_wrap(&put->encrypting, put->worker, &put->key, &put->op);
+}
+
 /* Fills in the operation from the request's headers. */
 static enum status read_headers(struct put_request *put)
 {
@@ -134,6 +164,8 @@ static enum status read_headers(struct put_request *put)
 
     enum status st = read_sha256(put);
     if (!st)
+        st = encrypting_add_label(&put->encrypting, &put->key, NULL, false, &put->headers);
+    if (!st)
         st = put_read_headers(&put->headers, http_request_head(put->req));
     if (!st && put->has_claim)
         st = add_claimed_headers(put);
@@ -144,6 +176,8 @@ static enum status read_headers(struct put_request *put)
     put->op.overwrite = config->overwrite;
     put->op.skip_md5 = !config->md5sum;
     put->op.unverified = !put->sha256 && !put->digests;
+    if (!st && put->encrypting.key)
+        st = encrypt_body(put);
     return st;
 }
 
@@ -216,7 +250,9 @@ static void body_resume(struct http_source *source)
 static void report_kept(const struct put_request *put, const char *name)
 {
     size_t len;
-    const char *value = stored_headers_find(buf_text(&put->headers), name, &len);
+    SCOPED_CLIENT_META shown =
+        client_meta_of(&(struct meta){.headers = buf_text(&put->headers)}, "");
+    const char *value = stored_headers_find(shown.meta.headers, name, &len);
     if (value)
         http_reply_headerf(put->req, name, "%.*s", (int)len, value);
 }
@@ -225,8 +261,11 @@ static void report_kept(const struct put_request *put, const char *name)
 static void put_done(void *arg, enum status st, const char *why, const char *md5)
 {
     struct put_request *put = arg;
-    if (!st)
-        edit_request_add_md5(put->req, md5);
+    cipher_source_free(put->encrypting.source);
+    if (!st) {
+        edit_request_add_md5(put->req, encrypting_shown_md5(&put->encrypting, md5));
+        upload_key_confirm(put->req, put->encrypting.key);
+    }
     if (!st && put->has_claim) {
         report_kept(put, STORED_MODIFIED);
         report_kept(put, STORED_MULTIPART);
@@ -284,11 +323,17 @@ static bool accept_claim(struct put_request *put, struct edit_operation *op)
 
 void put_request_start(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    struct put_request *put = xmalloc(sizeof *put);
+    const struct client_key *store_key;
+    if (!upload_key_choose(worker, req, key, false, put_request_start, &store_key))
+        return;
 
+    struct put_request *put = xmalloc(sizeof *put);
     int64_t length = http_request_has_body(req) ? http_request_body_length(req) : 0;
-    *put = (struct put_request){
-        .body = {length, body_read, body_resume}, .worker = worker, .req = req, .key = *key};
+    *put = (struct put_request){.body = {length, body_read, body_resume},
+                                .worker = worker,
+                                .req = req,
+                                .key = *key,
+                                .encrypting.key = store_key};
     struct edit_operation op = edit_operation_of(req, put_done, put);
     op.put = &put->op;
     op.result = &put->version;

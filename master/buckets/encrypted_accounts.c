@@ -18,13 +18,15 @@ static bool parse(const char *bucket, const char *text, size_t, void **,
 
 /*
  * Refuses a table unless its BASE is the number of the current settings, so that no concurrent
- * change is lost.
+ * change is lost. A change of the key ring leaves the table as it is.
  */
 static bool check(const struct bucket_settings *before, const struct bucket_settings *after,
                   struct setting_error *error)
 {
     const char *text = after->text[SETTING_ACCOUNTS];
-    if (text && strtoull(text, NULL, 10) != before->number)
+    const char *earlier = before->text[SETTING_ACCOUNTS];
+    bool is_new = text && (!earlier || strcmp(text, earlier) != 0);
+    if (is_new && strtoull(text, NULL, 10) != before->number)
         return setting_refuse(error, ACCOUNTS_CONFLICT, "The access keys have changed meanwhile");
     return true;
 }

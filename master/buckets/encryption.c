@@ -54,7 +54,7 @@ static bool parse(const char *, const char *text, size_t len, void **, struct se
 }
 
 /* A stored document is valid and normalized, so a search finds only elements and their values. */
-bool encryption_needs_disks(const char *text)
+bool encryption_has_default(const char *text)
 {
     return text && (strstr(text, "SSEAlgorithm") || !strstr(text, "BlockedEncryptionTypes"));
 }

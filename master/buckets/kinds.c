@@ -15,6 +15,7 @@
 #include "master/buckets/object_lock.h"
 #include "master/buckets/quota.h"
 #include "master/buckets/settings.h"
+#include "master/buckets/stored_key_ring.h"
 #include "master/buckets/versioning.h"
 
 static const struct {
@@ -40,6 +41,7 @@ static const struct {
 
     [SETTING_DELETING] = {"deleting", &deletion_mark_kind},
     [SETTING_ACCOUNTS] = {"accounts", &encrypted_accounts_kind},
+    [SETTING_KEY_RING] = {"key-ring", &stored_key_ring_kind},
 };
 
 const char *setting_name(enum setting setting)

@@ -32,6 +32,7 @@ enum setting {
     SETTING_NOTIFICATION,
     SETTING_DELETING, /* Clients cannot see or set this one; see deletion_mark.h. */
     SETTING_ACCOUNTS, /* No bucket has this one; see encrypted_accounts.h. */
+    SETTING_KEY_RING, /* Nor this one; see stored_key_ring.h. */
     SETTING_COUNT
 };
 

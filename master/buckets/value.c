@@ -20,12 +20,13 @@ const struct bucket_settings *bucket_settings_hold(const struct bucket_settings 
 
 /*
  * CreateBucket stores the first four of these settings before the bucket's marker, so they do not
- * show that the bucket exists. The stored accounts belong to no bucket.
+ * show that the bucket exists. The stored accounts and the key ring belong to no bucket.
  */
 bool setting_keeps_bucket(enum setting setting)
 {
     return setting != SETTING_VERSIONING && setting != SETTING_OBJECT_LOCK &&
-           setting != SETTING_TAGS && setting != SETTING_OWNERSHIP && setting != SETTING_ACCOUNTS;
+           setting != SETTING_TAGS && setting != SETTING_OWNERSHIP && setting != SETTING_ACCOUNTS &&
+           setting != SETTING_KEY_RING;
 }
 
 bool bucket_settings_keep_bucket(const struct bucket_settings *settings)

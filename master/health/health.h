@@ -99,7 +99,7 @@ void health_of_wake_hours(struct master *master, struct health *health);
 void health_of_returns(struct master *master, const struct roster *roster, struct health *health);
 /* Adds findings for the machines of `roster`, which may be NULL, that cannot deliver alerts. */
 void health_of_alerts(const struct roster *roster, struct health *health);
-/* Adds a finding if a volume lacks --encrypted-disks although encryption is expected. */
+/* Adds findings if a key is missing, or if objects are not encrypted as expected. */
 void health_of_encryption(const struct master *master, struct health *health);
 /* Adds a finding if a drain cannot finish because there are too few other volumes. */
 void health_of_draining(const struct master *master, struct health *health);

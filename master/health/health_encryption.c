@@ -1,10 +1,14 @@
 /*
- * Adds findings about volumes without --encrypted-disks (undeclared.h) in a store that should be
- * encrypted.
+ * Adds findings about missing keys, and about volumes without --encrypted-disks (undeclared.h) in a
+ * store that should be encrypted.
  */
+#include "common/access/secret.h"
 #include "common/base/buf.h"
+#include "common/store_key/key_ring.h"
+#include "master/buckets/stored_key_ring.h"
 #include "master/context.h"
 #include "master/health/health.h"
+#include "master/volumes/store_key.h"
 #include "master/volumes/undeclared.h"
 #include "master/volumes/volumes_state.h"
 
@@ -38,10 +42,10 @@ static void name_undeclared(struct volumes *volumes, bool only_with_variable, st
  * those with MINIO_KMS_AUTO_ENCRYPTION. Only the advice names the bucket, because /admin/ready
  * shows the problem to everyone.
  */
-void health_of_encryption(const struct master *master, struct health *health)
+static void check_declarations(const struct master *master, struct health *health)
 {
     SCOPED_BUF names = {}, advice = {};
-    const char *bucket = undeclared_find_bucket(master);
+    const char *bucket = stored_key_ring_exists(master) ? NULL : undeclared_find_bucket(master);
     name_undeclared(master->volumes, !bucket, &names);
     if (!names.len)
         return;
@@ -53,4 +57,33 @@ void health_of_encryption(const struct master *master, struct health *health)
                bucket ? "a bucket has default encryption, and --encrypted-disks is missing"
                       : "MINIO_KMS_AUTO_ENCRYPTION is on, and larder does NOT encrypt the objects",
                buf_text(&names));
+}
+
+static void check_store_key(const struct master *master, struct health *health)
+{
+    char id[STORE_KEY_ID_TEXT];
+    const char *wrapped = stored_key_ring_text(master);
+    struct key_ring *ring = key_ring_of_process();
+    if (key_ring_find_missing(ring, wrapped, id))
+        (void)key_ring_unwrap(ring, wrapped, secret_of_process());
+    if (key_ring_find_missing(ring, wrapped, id))
+        health_add(
+            health, HEALTH_WARNING, "See larder-encryption(7), 'A key is missing'",
+            "objects with the key %s cannot be read, because that key needs a former cluster "
+            "secret",
+            id);
+
+    SCOPED_BUF why = {};
+    if (undeclared_find_bucket(master) && !volumes_all_encrypted(master->volumes) &&
+        store_key_examine(master, &why) == KEY_USE_IMPOSSIBLE)
+        health_add(
+            health, HEALTH_WARNING, why.data,
+            "a bucket has default encryption, and the store's key cannot encrypt new objects");
+}
+
+void health_of_encryption(const struct master *master, struct health *health)
+{
+    check_declarations(master, health);
+    if (stored_key_ring_exists(master))
+        check_store_key(master, health);
 }

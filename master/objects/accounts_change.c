@@ -20,11 +20,13 @@
 #include "master/accounts/accounts.h"
 #include "master/accounts/edits.h"
 #include "master/buckets/encrypted_accounts.h"
+#include "master/buckets/stored_key_ring.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/index/clock.h"
 #include "master/index/trust.h"
+#include "master/objects/encryption/key_ring_change.h"
 #include "master/objects/settings_change.h"
 #include "master/timed_job.h"
 
@@ -200,30 +202,41 @@ struct reencryption {
     struct accounts_change change;
 };
 
-static void reencrypted(void *arg, enum status st, const char *, const struct account_table *)
+static void step_ended(void *arg, enum status, const char *)
 {
     struct reencryption *reencryption = arg;
     reencryption->timed.running = false;
-    if (!st)
-        log_event(LOG_INFO, "master", "event=accounts-resealed");
     if (!reencryption->timed.stopped)
         loop_timer_set(reencryption->timed.timer, REENCRYPT_MS);
+}
+
+static void reencrypted(void *arg, enum status st, const char *why, const struct account_table *)
+{
+    if (!st)
+        log_event(LOG_INFO, "master", "event=accounts-resealed");
+    step_ended(arg, st, why);
 }
 
 static void tick(void *arg)
 {
     struct reencryption *reencryption = arg;
-    const struct master *master = reencryption->change.worker->master;
+    struct worker *worker = reencryption->change.worker;
+    struct master *master = worker->master;
     struct stored_accounts stored = {};
-    bool is_needed = false;
+    bool for_key_ring = false, for_accounts = false;
     if (master_may_write(master) && !idle_may_skip(&reencryption->checked_ms)) {
+        accounts_refresh(master);
+        for_key_ring = stored_key_ring_is_outdated(master);
         const char *unavailable = accounts_read_stored(master, &stored);
-        is_needed = !unavailable && stored.needs_reencryption;
+        for_accounts = !unavailable && stored.needs_reencryption;
     }
     account_table_free(&stored.table);
 
-    reencryption->timed.running = is_needed;
-    if (is_needed)
+    /* The key ring comes first, so the previous secret is needless once the accounts are done. */
+    reencryption->timed.running = for_key_ring || for_accounts;
+    if (for_key_ring)
+        key_ring_change(worker, reencryption->change.request_id, step_ended, reencryption);
+    else if (for_accounts)
         accounts_change(&reencryption->change);
     else
         loop_timer_set(reencryption->timed.timer, idle_delay_ms(REENCRYPT_MS));

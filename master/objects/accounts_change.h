@@ -33,6 +33,6 @@ struct accounts_change {
 /* Starts the change, and later calls `done` once. */
 void accounts_change(struct accounts_change *change);
 
-/* A background job that encrypts the accounts with the current secret if they have the previous
- * one. It runs on the first event loop. */
+/* A background job that encrypts the key ring and the accounts with the current secret if they have
+ * the previous one. It runs on the first event loop. */
 [[nodiscard]] struct reencryption *reencryption_new(struct worker *worker);

@@ -51,9 +51,9 @@ static enum status read_page(void *arg)
  * without metadata. In a listing of versions, a row's key is its position, and the value starts
  * with '+' if the version is the latest that its shard has. If the request asks for checksums, an
  * object that has one ends with " ALGORITHM TYPE". An encrypted object, which no earlier release
- * can meet, ends with ";STORED-SIZE". A kept time follows the MD5 as "@TIME", where earlier
- * releases skip it. */
-enum { ROW_MAX = 96 + MD5_HEX + META_ETAG };
+ * can meet, ends with ";STORED-SIZE", and with the store's key also "~PLAIN-MD5". A kept time
+ * follows the MD5 as "@TIME", where earlier releases skip it. */
+enum { ROW_MAX = 96 + 2 * MD5_HEX + META_ETAG };
 
 void catalog_add_rows(const struct catalog *page, struct buf *rows)
 {
@@ -77,6 +77,9 @@ void catalog_add_rows(const struct catalog *page, struct buf *rows)
         if (entry->encrypted_size)
             (void)snprintf(text + strlen(text), sizeof text - strlen(text), ";%" PRIu64,
                            entry->encrypted_size);
+        if (entry->has_store_key)
+            (void)snprintf(text + strlen(text), sizeof text - strlen(text), "~%s",
+                           entry->plain_md5);
 
         buf_truncate(&key, 0);
         buf_add(&key, entry->key, entry->len);
@@ -124,6 +127,13 @@ static bool add_merged_row(void *arg, const struct entry_op *row)
                                       : catalog_add_entry(page, row->key, row->key_len, folder);
     if (!entry)
         return false;
+
+    char *tilde = strchr(text, '~');
+    if (tilde) {
+        entry->has_store_key = true;
+        (void)snprintf(entry->plain_md5, sizeof entry->plain_md5, "%s", tilde + 1);
+        *tilde = 0;
+    }
 
     char *semicolon = strchr(text, ';');
     if (semicolon && decimal_parse(semicolon + 1, &entry->encrypted_size))

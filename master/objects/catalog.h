@@ -32,7 +32,9 @@ struct catalog_entry {
     uint64_t size, time_ms;
     uint64_t kept_ms; /* The kept time of an imported object (modified_time.h), and otherwise 0. */
     uint64_t encrypted_size; /* The stored size of an encrypted object, and otherwise 0. */
-    char md5[MD5_HEX + 1], etag[META_ETAG];
+    char md5[MD5_HEX + 1], etag[META_ETAG]; /* The MD5 is that of the stored bytes. */
+    bool has_store_key;
+    char plain_md5[MD5_HEX + 1];       /* With the store's key, the MD5 that clients see, or "". */
     enum checksum_algorithm algorithm; /* The algorithm of the S3 checksum, or CHECKSUM_NONE. */
     enum checksum_type checksum_type;
     bool is_readable; /* This is false unless the page has `checks_readable`. */

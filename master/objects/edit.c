@@ -33,6 +33,7 @@
 #include "common/format/objects/modified_time.h"
 #include "common/format/objects/size_tag.h"
 #include "common/http/conditions.h"
+#include "common/store_key/masked_digests.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/health/health.h"
@@ -423,7 +424,7 @@ static bool index_has_tag(const struct edit *edit, const char *tags, bool weak)
 
     bool known = !index_get_meta(edit->worker->master->index, subject_key(edit), rec, &text, &meta);
     if (known)
-        meta_etag(&meta, rec->md5, etag);
+        client_etag(&meta, rec->md5, etag);
     if (known && conditions_match(tags, etag, weak))
         return true;
 
@@ -651,9 +652,12 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
         index_change_meta(&edit->change, &edit->key, &edit->rec, meta);
     if (edit->flow->publish)
         edit->flow->publish(edit, &edit->change);
+
+    /* A cluster's log stores the event, so it must not have the MD5 of encrypted plain text. */
+    const char *md5 = meta && meta_has_store_key(meta) ? "" : edit->rec.md5;
     if (!key_is_internal(edit->key.bytes, edit->key.len))
         index_change_event(&edit->change, event, &edit->key, meta ? meta_client_size(meta) : 0,
-                           edit->rec.md5);
+                           md5);
     index_commit(edit->worker->master->index, &edit->change);
 }
 

@@ -22,6 +22,7 @@
 #include "common/format/network/url.h"
 #include "common/http/client/http_client.h"
 #include "common/protocol/routes.h"
+#include "common/store_key/key_ring.h"
 #include "master/buckets/deletion_mark.h"
 #include "master/buckets/table.h"
 #include "master/context.h"
@@ -142,8 +143,10 @@ static enum status validate(struct changing *changing, const struct bucket_setti
 {
     struct setting_error *error = &changing->error;
     bool deletes = changing->change.clear || changing->change.text[SETTING_DELETING];
+    bool is_stores_own =
+        changing->change.text[SETTING_ACCOUNTS] || changing->change.text[SETTING_KEY_RING];
     size_t limit =
-        changing->change.text[SETTING_ACCOUNTS] ? SETTINGS_WITH_RESERVE_MAX : SETTINGS_BYTES_MAX;
+        is_stores_own ? SETTINGS_WITH_RESERVE_MAX + KEY_RING_WRAPPED_MAX : SETTINGS_BYTES_MAX;
     if (changing->value.len > limit + (deletes ? DELETION_MARK_BYTES : 0)) {
         (void)setting_refuse(error, "MaxMessageLengthExceeded",
                              "The settings of a bucket may not exceed %d KiB in total",
@@ -160,8 +163,7 @@ static enum status validate(struct changing *changing, const struct bucket_setti
         valid = !kind || !kind->check || kind->check(before, after, error);
     }
 
-    bool is_exempt = deletes || changing->change.text[SETTING_ACCOUNTS];
-    if (valid && !is_exempt &&
+    if (valid && !deletes && !is_stores_own &&
         !buckets_have_space(changing->worker->master->buckets, before, after))
         valid = setting_refuse(error, "MaxMessageLengthExceeded",
                                "The settings of all buckets together may not exceed %d MiB. Delete "

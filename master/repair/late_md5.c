@@ -198,7 +198,7 @@ static void job_commit(struct job *job)
     if (computed && !st) {
         index_change_meta(&entry->change, &entry->key, &entry->rec, &meta);
         /* The latest event of a noncurrent version's key is about another version. */
-        if (!key_is_internal(entry->key.bytes, entry->key.len))
+        if (!key_is_internal(entry->key.bytes, entry->key.len) && !meta_has_store_key(&meta))
             index_change_event(&entry->change, CHANGES_MD5, &entry->key, meta_client_size(&meta),
                                job->md5);
     }

@@ -4,13 +4,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/http/http_head.h"
 #include "master/buckets/encryption.h"
 #include "master/buckets/settings.h"
-#include "master/config.h"
 #include "master/context.h"
 #include "master/index/trust.h"
-#include "master/volumes/disks.h"
+#include "master/volumes/store_key.h"
 
 #define MANUAL "see larder-encryption(7)"
 #define ADVICE "Encrypt the disks, and restart their server with that option; " MANUAL
@@ -18,7 +16,7 @@
 const char *undeclared_find_bucket(const struct master *master)
 {
     const struct bucket_settings *settings = bucket_settings_next(master, "");
-    while (settings && !encryption_needs_disks(settings->text[SETTING_ENCRYPTION]))
+    while (settings && !encryption_has_default(settings->text[SETTING_ENCRYPTION]))
         settings = bucket_settings_next(master, settings->bucket);
     return settings ? settings->bucket : NULL;
 }
@@ -27,8 +25,10 @@ const char *undeclared_find_bucket(const struct master *master)
  * then refused too, but only if the store has a volume with encrypted disks. */
 bool undeclared_are_refused(const struct master *master)
 {
-    return undeclared_find_bucket(master) ||
-           (bucket_settings_incomplete(master) && volumes_any_encrypted(master->volumes));
+    bool may_have_default =
+        undeclared_find_bucket(master) ||
+        (bucket_settings_incomplete(master) && volumes_any_encrypted(master->volumes));
+    return may_have_default && !store_key_is_in_use(master);
 }
 
 static bool has_owner(const struct volume_report *report)
@@ -77,28 +77,4 @@ const char *undeclared_hold(const struct master *master, const struct volume_fac
                    "volume does not declare --encrypted-disks. " ADVICE,
                    undeclared_find_bucket(master) ? "has" : "may have");
     return report->why;
-}
-
-enum status undeclared_check_upload(const struct master *master, const struct http_head *head,
-                                    const char **why)
-{
-    const char *algorithm = http_head_header(head, "x-amz-server-side-encryption");
-    if (!algorithm || !*algorithm || master->config->allow_unencrypted)
-        return ST_OK;
-
-    if (disks_any_undeclared(master->volumes)) {
-        *why = "Nothing was stored, because the upload asks for server-side encryption, and not "
-               "all disks are declared as encrypted. Encrypt the disks and set encrypted-disks. "
-               "To store such uploads as plain text instead, set allow-unencrypted, as in 'larder "
-               "config set allow-unencrypted on' or LARDER_ALLOW_UNENCRYPTED=on; " MANUAL;
-        return ST_NOT_IMPLEMENTED;
-    }
-
-    /* A volume that has never responded does not block the upload, unless none has. */
-    if (!volumes_any_encrypted(master->volumes)) {
-        *why = "The upload asks for server-side encryption, but no volume has said yet whether its "
-               "disks are encrypted. Try again later";
-        return ST_UNAVAILABLE;
-    }
-    return ST_OK;
 }

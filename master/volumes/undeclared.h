@@ -1,7 +1,8 @@
 /*
  * A volume is *undeclared* if it runs without --encrypted-disks. While a bucket has default
  * encryption, the store accepts no new undeclared volume, because a repair or a rebalance would
- * move objects there whose encryption was confirmed. Volumes that it already has keep working.
+ * move objects there whose encryption was confirmed. Volumes that it already has keep working. A
+ * store that encrypts with its own key (store_key.h) accepts any volume.
  *
  * These functions must run on an event loop.
  */
@@ -10,7 +11,6 @@
 #include "common/base/status.h"
 #include "master/volumes/volumes.h"
 
-struct http_head;
 struct master;
 
 /* Returns the name of the first bucket with default encryption, or NULL. */
@@ -28,9 +28,3 @@ const char *undeclared_find_bucket(const struct master *master);
 [[nodiscard]] const char *undeclared_hold(const struct master *master,
                                           const struct volume_facts *facts,
                                           struct volume_report *report);
-
-/* Checks a request that stores an object. If it asks for server-side encryption, and the object
- * could reach an undeclared volume, returns an error and sets `*why` to a constant explanation.
- * --allow-unencrypted turns the check off. */
-[[nodiscard]] enum status undeclared_check_upload(const struct master *master,
-                                                  const struct http_head *head, const char **why);

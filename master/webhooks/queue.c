@@ -26,6 +26,7 @@
 #include "master/index/index.h"
 #include "master/index/index_notifications.h"
 #include "master/index/trust.h"
+#include "master/webhooks/hidden_etag.h"
 #include "master/webhooks/scan.h"
 
 enum {
@@ -197,7 +198,10 @@ static void send_due(struct queue *queue)
         if (!event)
             break;
 
-        notification_entry_json(&event->body, &event->what, event->number);
+        SCOPED_BUF etag = {};
+        struct notification_entry what = event->what;
+        what.etag = hidden_etag_show(what.etag, &etag);
+        notification_entry_json(&event->body, &what, event->number);
         event->call = post_start(queue->client, &queue->target, &event->body,
                                  now < queue->closes_until_ms, posted, event);
     }

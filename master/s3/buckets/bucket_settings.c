@@ -40,7 +40,8 @@ enum setting s3_setting_of(const struct s3 *s3)
         return SETTING_COUNT;
 
     for (enum setting setting = 0; setting < SETTING_COUNT; setting++) {
-        bool is_internal = setting == SETTING_DELETING || setting == SETTING_ACCOUNTS;
+        bool is_internal = setting == SETTING_DELETING || setting == SETTING_ACCOUNTS ||
+                           setting == SETTING_KEY_RING;
         if (!is_internal && setting_kind(setting) && s3_has_parameter(s3, setting_name(setting)))
             return setting;
     }

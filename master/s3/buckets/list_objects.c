@@ -111,8 +111,8 @@ static void add_entry(const struct list *list, const struct catalog_entry *entry
         s3_xml(s3, "ETag", entry->etag);
         /* Backup programs recognize a folder's marker only if its size is 0. */
         bool is_folder = !entry->size && entry->key[entry->len - 1] == '/';
-        bool is_ciphertext =
-            entry->encrypted_size && !is_folder && s3_sees_ciphertext(s3, entry->key, entry->len);
+        bool is_ciphertext = entry->encrypted_size && !entry->has_store_key && !is_folder &&
+                             s3_sees_ciphertext(s3, entry->key, entry->len);
         s3_xml_number(s3, "Size", is_ciphertext ? entry->encrypted_size : entry->size);
     }
     if (entry->algorithm) {

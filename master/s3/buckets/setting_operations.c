@@ -129,9 +129,9 @@ void s3_get_setting(struct s3 *s3)
 {
     const struct unset_setting *setting = find(s3);
 
-    /* An encryption setting is hidden while it promises encrypted disks that the store lacks. */
-    bool no_longer_true = s3_setting_of(s3) == SETTING_ENCRYPTION && !s3_is_encrypted(s3) &&
-                          encryption_needs_disks(s3_settings(s3)->text[SETTING_ENCRYPTION]);
+    /* An encryption setting is hidden while it promises what the store cannot provide. */
+    bool no_longer_true = s3_setting_of(s3) == SETTING_ENCRYPTION && !s3_can_encrypt(s3) &&
+                          encryption_has_default(s3_settings(s3)->text[SETTING_ENCRYPTION]);
     if (is_configured(s3) && !no_longer_true) {
         send_configured(s3);
         return;

@@ -8,15 +8,18 @@
 #include <sys/param.h>
 
 #include "common/access/accounts/credentials.h"
+#include "common/access/accounts/restore_key.h"
 #include "common/encryption/frames.h"
 #include "common/format/objects/lost_label.h"
 #include "common/format/objects/meta.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"
+#include "common/store_key/key_ring.h"
 #include "master/s3/objects/client_keys.h"
 #include "master/s3/s3.h"
 
-#define LABEL STORED_USER_PREFIX CIPHERTEXT_LABEL
+#define LABEL   STORED_USER_PREFIX CIPHERTEXT_LABEL
+#define DIGESTS STORED_USER_PREFIX CIPHERTEXT_DIGESTS
 /* rclone stores the MD5 of its uploads as metadata, and compares its downloads with it. The plain
  * text's MD5 therefore travels under another name, and a restore drops the ciphertext's. */
 #define RCLONE_MD5 STORED_USER_PREFIX "md5chksum"
@@ -34,6 +37,16 @@ bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len)
 {
     return s3->signer.account && !s3->client_key.is_set &&
            account_may(s3->signer.account, RIGHT_CIPHERTEXT, key, len);
+}
+
+/* A copy's access key may serve a mirror of rclone too, but only `larder offsite` names versions.
+ */
+bool s3_gets_ciphertext(const struct s3 *s3, const struct meta *meta)
+{
+    if (!meta_is_encrypted(meta) || !s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len))
+        return false;
+    return !meta_has_store_key(meta) || account_is_restore_key(s3->signer.account) ||
+           (account_is_offsite_key(s3->signer.account) && s3_has_parameter(s3, "versionId"));
 }
 
 const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta)
@@ -69,7 +82,14 @@ const char *ciphertext_header_name(const char *name)
 bool ciphertext_is_label(const char *name, const char *value)
 {
     struct cipher_label label;
+    if (!strcasecmp(name, DIGESTS))
+        return *value == '~';
     return !strcasecmp(name, LABEL) && cipher_label_parse(&label, value);
+}
+
+bool ciphertext_is_sent(const struct s3 *s3)
+{
+    return s3_header(s3, LABEL) && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
 }
 
 static struct restore refusal(enum s3_error error, const char *why)
@@ -81,13 +101,15 @@ static struct restore refusal(enum s3_error error, const char *why)
 
 /* Gives the headers of a restored object their original names, and drops the ciphertext's digests.
  * No line grows, so the lines stay within their limit. */
-static void restore_lines(struct buf *lines)
+static void restore_lines(struct buf *lines, bool has_store_key)
 {
     struct buf restored = {};
     char *at = lines->data;
     for (const char *name, *value; stored_headers_next(&at, &name, &value);)
         if (!strcmp(name, LABEL))
             buf_addf(&restored, STORED_ENCRYPTED ": %s\n", value);
+        else if (has_store_key && !strcmp(name, DIGESTS))
+            buf_addf(&restored, STORED_CHECKSUM ": %s\n", value);
         else if (strcmp(name, RCLONE_MD5) != 0 && strcmp(name, STORED_CHECKSUM) != 0)
             buf_addf(&restored, "%s: %s\n", strcmp(name, PLAIN_MD5) ? name : RCLONE_MD5, value);
 
@@ -123,7 +145,11 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
                        "it needs its original bucket and name. To keep a mere copy here, use an "
                        "access key without the permission 'ciphertext'");
 
-    enum status st = s3_may_encrypt(s3, why);
+    if (label.has_store_key && !key_ring_find(key_ring_of_process(), label.key_id))
+        return refusal(S3_InvalidRequest, "this store lacks its key. Restore it with the root "
+                                          "password of the store that has encrypted it");
+
+    enum status st = label.has_store_key ? ST_OK : s3_may_encrypt(s3, why);
     if (st == ST_DENIED)
         return refusal(S3_AccessDenied,
                        "the bucket blocks SSE-C. Change its BlockedEncryptionTypes");
@@ -133,7 +159,7 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
     if (size && (*size < 0 || !cipher_label_segments(&label, (uint64_t)*size, &unused)))
         return refusal(S3_InvalidArgument, "its size is not declared, or does not match " LABEL);
     if (size)
-        restore_lines(lines);
+        restore_lines(lines, label.has_store_key);
     return (struct restore){.is_restore = true};
 }
 

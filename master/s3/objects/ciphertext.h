@@ -6,6 +6,9 @@
  * A write whose metadata has a label for the object's own name is a *restore*, and needs the
  * permission. A label for another name is ordinary metadata to access keys without the permission,
  * because the store may hold another store's off-site copy.
+ *
+ * The ciphertext of an object with the store's key is useless without the key ring. Only `larder
+ * offsite` saves that, so any other client gets the plain text, even with the permission.
  */
 #pragma once
 
@@ -19,11 +22,17 @@ struct s3;
 /* Returns whether the request gets the stored bytes and size of `key`, if that is encrypted. */
 [[nodiscard]] bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len);
 
+/* Returns whether the request gets the stored bytes of the object that it names. */
+[[nodiscard]] bool s3_gets_ciphertext(const struct s3 *s3, const struct meta *meta);
+/* Returns whether an upload has a label, and may restore ciphertext. */
+[[nodiscard]] bool ciphertext_is_sent(const struct s3 *s3);
+
 /* Returns why the request cannot have this object's ciphertext, or NULL. */
 const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta);
 /* Returns the name under which a stored header accompanies the ciphertext. */
 const char *ciphertext_header_name(const char *name);
-/* Returns whether a request's header is a label, which the limit on user metadata ignores. */
+/* Returns whether a request's header is a label or has masked digests, which the limit on user
+ * metadata ignores. */
 [[nodiscard]] bool ciphertext_is_label(const char *name, const char *value);
 
 /* The verdict on a write. `why` explains `error`. A zeroed struct means an ordinary write. */

@@ -11,6 +11,7 @@
 
 struct buf;
 struct deposit;
+struct encrypting;
 struct key;
 struct put_operation;
 struct s3;
@@ -20,9 +21,9 @@ struct s3;
 /* Returns whether this master is a follower that should try to deposit the request's body. */
 [[nodiscard]] bool s3_may_deposit(const struct s3 *s3);
 /* Continues an authorized upload to `key`, whose payload is open but unread.
- * `put` supplies the body. If that is encrypted, `object_id` is the ID in its frames. */
+ * `put` supplies the body. It and `encrypting` must outlive the deposit's body. */
 void s3_deposit(struct s3 *s3, const struct key *key, const struct put_operation *put,
-                const unsigned char *object_id);
+                const struct encrypting *encrypting);
 
 void deposit_add_receipt(struct deposit *deposit, struct buf *out);
 /* Notes the status and the body of the leader's response. */

@@ -1,109 +1,95 @@
-/* Encrypts an upload or a copy with the client's key (SSE-C). It makes the label, wraps the source
- * of the bytes, and hides the checksums that would identify the plain text. */
+/* Begins the encryption of an S3 upload or copy, and hides the checksums that would identify the
+ * plain text. */
 #include "master/s3/objects/encrypting.h"
 
 #include <string.h>
 
 #include "common/access/stored_checksum.h"
-#include "master/objects/cipher_source.h"
-#include "master/objects/put/put.h"
+#include "common/store_key/masked_digests.h"
 #include "master/s3/objects/receipt.h"
 #include "master/s3/s3.h"
 
-static bool add_label(struct cipher_label *label, struct s3 *s3, const unsigned char *id,
+static bool add_label(struct encrypting *encrypting, struct s3 *s3, const unsigned char *id,
                       bool is_upload, struct buf *headers)
 {
-    if (!cipher_label_make(label, &s3->client_key, &s3->key, id, is_upload))
-        return s3_check(s3, ST_INTERNAL, "cannot encrypt the object, because OpenSSL has failed");
-    cipher_label_add(headers, label);
-    return true;
+    encrypting->key = s3->client_key.is_set ? &s3->client_key : s3->store_key;
+    return s3_check(s3, encrypting_add_label(encrypting, &s3->key, id, is_upload, headers),
+                    "cannot encrypt the object, because OpenSSL has failed");
 }
 
-bool encrypting_begin_upload(struct s3 *s3, struct buf *headers)
+bool encrypting_begin_upload(struct encrypting *encrypting, struct s3 *s3, struct buf *headers)
 {
-    struct cipher_label label;
-    if (!s3->client_key.is_set)
-        return true;
-    return add_label(&label, s3, NULL, true, headers);
+    return add_label(encrypting, s3, NULL, true, headers);
+}
+
+static bool accept_receipt(struct encrypting *encrypting, struct s3 *s3)
+{
+    const struct receipt *receipt = s3->receipt;
+    if ((receipt->md5[0] != '\0') != encrypting_has_store_key(encrypting))
+        return s3_check(s3, ST_BUSY,
+                        "the bucket's encryption changed during the upload. Try again");
+
+    if (receipt->is_encrypted != (encrypting->key != NULL) ||
+        memcmp(receipt->object_id, encrypting->id, OBJECT_ID_SIZE) != 0)
+        return s3_check(s3, ST_BAD_REQUEST, "the deposit is not encrypted for this upload");
+
+    memcpy(encrypting->md5, receipt->md5, sizeof encrypting->md5);
+    return true;
 }
 
 /* A follower has encrypted its deposit already, so the receipt supplies the object's ID. */
 bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3, const struct meta *upload,
                       struct buf *headers)
 {
-    const struct receipt *receipt = s3->receipt;
-    if (s3->client_key.is_set) {
-        const unsigned char *id = receipt && !encrypting->part ? receipt->object_id : NULL;
-        if (!add_label(&encrypting->label, s3, id, false, headers))
-            return false;
+    if (encrypting->part)
+        s3->store_key = meta_store_key(upload);
 
-        /* The frames of a part carry the ID of its upload. */
-        struct cipher_label of_frames = encrypting->label;
-        if (encrypting->part && !cipher_label_read(&of_frames, upload))
+    const unsigned char *id = s3->receipt && !encrypting->part ? s3->receipt->object_id : NULL;
+    if (!add_label(encrypting, s3, id, false, headers))
+        return false;
+
+    /* The frames of a part carry the ID of its upload. */
+    if (encrypting->key && encrypting->part) {
+        struct cipher_label of_upload;
+        if (!cipher_label_read(&of_upload, upload))
             return s3_check(s3, ST_ALTERED, NULL);
-        memcpy(encrypting->id, of_frames.id, OBJECT_ID_SIZE);
+        memcpy(encrypting->id, of_upload.id, OBJECT_ID_SIZE);
     }
-
-    if (!receipt)
-        return true;
-    bool receipt_matches = receipt->is_encrypted == s3->client_key.is_set &&
-                           !memcmp(receipt->object_id, encrypting->id, OBJECT_ID_SIZE);
-    if (!receipt_matches)
-        return s3_check(s3, ST_BAD_REQUEST, "the deposit is not encrypted for this upload");
-    return true;
-}
-
-enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3, struct put_operation *put)
-{
-    if (!s3->client_key.is_set || !put->source || put->adopts)
-        return ST_OK;
-
-    const struct encryption_spec spec = {.worker = s3->worker,
-                                         .plain = put->source,
-                                         .key = &s3->client_key,
-                                         .name = &s3->key,
-                                         .id = encrypting->id,
-                                         .part = encrypting->part,
-                                         .md5 = put->md5,
-                                         .arrived = &encrypting->arrived};
-
-    put->arrived = &encrypting->arrived;
-    put->source = encrypting->source = cipher_source_encrypting(&spec);
-    put->md5[0] = 0;
-    return put->source ? ST_OK : ST_INTERNAL;
+    return s3->receipt ? accept_receipt(encrypting, s3) : true;
 }
 
 /*
  * Masks a checksum with the client's key, or unmasks it, which is the same operation. Returns no
  * checksum if that fails.
  */
-static struct checksum_value toggle_mask(const struct cipher_label *label, const struct s3 *s3,
-                                         struct checksum_value value)
+static struct checksum_value toggle_mask(const struct cipher_label *label,
+                                         const struct client_key *key, struct checksum_value value)
 {
     if (!value.base64[0])
         return (struct checksum_value){};
-    if (!cipher_label_mask(label, &s3->client_key, checksum_name(value.algorithm), value.base64))
+    if (!cipher_label_mask(label, key, checksum_name(value.algorithm), value.base64))
         return (struct checksum_value){};
     return value;
 }
 
 struct checksum_value encrypting_hide_checksum(const struct encrypting *encrypting,
-                                               const struct s3 *s3, struct checksum_value value)
+                                               struct checksum_value value)
 {
-    if (!s3->client_key.is_set)
+    if (!encrypting->key)
         return value;
-    return encrypting->part ? toggle_mask(&encrypting->label, s3, value)
-                            : (struct checksum_value){};
+    if (!encrypting->part || encrypting_has_store_key(encrypting))
+        return (struct checksum_value){};
+    return toggle_mask(&encrypting->label, encrypting->key, value);
 }
 
 struct checksum_value s3_part_checksum(const struct s3 *s3, const struct meta *part)
 {
     const struct checksum_value value = stored_checksum_of(part->headers).value;
     struct cipher_label label;
-    if (!meta_is_encrypted(part))
+    if (!meta_is_encrypted(part) || meta_has_store_key(part))
         return value;
 
     bool has_key = s3->client_key.is_set && cipher_label_read(&label, part) &&
                    cipher_label_verify(&label, &s3->client_key, &s3->key) == CIPHER_VALID;
-    return has_key ? toggle_mask(&label, s3, value) : (struct checksum_value){};
+    return has_key ? toggle_mask(&label, &s3->client_key, value) : (struct checksum_value){};
 }

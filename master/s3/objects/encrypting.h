@@ -1,35 +1,24 @@
-/* The part of an upload or a copy that concerns the client's key. Without a key, it changes
- * nothing. */
+/* What S3 adds to the encryption of a PUT: the choice of the key, parts, deposits and checksums. */
 #pragma once
 
 #include "common/access/checksum.h"
-#include "common/encryption/cipher_label.h"
+#include "master/objects/encryption/encrypting.h"
 
-struct put_operation;
 struct s3;
-
-struct encrypting {
-    struct cipher_label label;
-    unsigned char id[OBJECT_ID_SIZE]; /* The ID in the frames. */
-    unsigned part;                    /* The caller sets the number of a part. */
-    uint64_t arrived; /* The bytes that have reached the source; see struct put_operation. */
-    struct http_source *source; /* The caller frees it with cipher_source_free(). */
-};
 
 /* Makes the label of an object or a part, and appends it to `headers`. `upload` is the marker of a
  * part's upload. Both functions return false if they have refused the request. */
 [[nodiscard]] bool encrypting_begin(struct encrypting *encrypting, struct s3 *s3,
                                     const struct meta *upload, struct buf *headers);
 /* Appends the label of a new upload's marker. */
-[[nodiscard]] bool encrypting_begin_upload(struct s3 *s3, struct buf *headers);
-/* Makes the PUT store its source encrypted. The MD5 that it expects then applies to the plain
- * text. */
-[[nodiscard]] enum status encrypting_wrap(struct encrypting *encrypting, struct s3 *s3,
-                                          struct put_operation *put);
+[[nodiscard]] bool encrypting_begin_upload(struct encrypting *encrypting, struct s3 *s3,
+                                           struct buf *headers);
 
-/* Returns what to store of a checksum, which would identify the plain text. An object stores none.
- * A part stores its checksum masked, because the completion of the upload needs it. */
+/* Returns what to store of a checksum in its usual line, where it would identify the plain text. An
+ * encrypted object stores none there. With a client's key, a part stores its checksum masked,
+ * because the completion of the upload needs it. For the store's key, see masked_digests.h. */
 struct checksum_value encrypting_hide_checksum(const struct encrypting *encrypting,
-                                               const struct s3 *s3, struct checksum_value value);
-/* Returns the checksum of a stored part, or none if it is masked and the request lacks the key. */
+                                               struct checksum_value value);
+/* Returns the checksum of a part, or none if it is masked and the request lacks the key. `part` is
+ * the result of client_meta_of(). */
 struct checksum_value s3_part_checksum(const struct s3 *s3, const struct meta *part);

@@ -25,6 +25,8 @@ void receipt_encode(struct buf *out, const struct receipt *receipt)
         hex_encode(hex, receipt->object_id, OBJECT_ID_SIZE);
         json_put_text(out, "object_id", hex);
     }
+    if (receipt->md5[0])
+        json_put_text(out, "md5", receipt->md5);
 
     json_open_array(out, "locations");
     for (size_t i = 0; i < receipt->at.location_count; i++)
@@ -54,6 +56,10 @@ static bool read_members(struct receipt *receipt, const struct json *json)
     receipt->is_encrypted = *object_id;
     if (*object_id && (strlen(object_id) != 2 * sizeof receipt->object_id ||
                        !hex_decode(receipt->object_id, object_id, OBJECT_ID_SIZE)))
+        return false;
+
+    const char *md5 = string_member(json, "md5");
+    if (*md5 && md5_parse(md5, receipt->md5))
         return false;
 
     receipt->age_ms = json_unsigned(json, "age_ms");

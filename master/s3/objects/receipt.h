@@ -3,6 +3,7 @@
 #pragma once
 
 #include "common/access/checksum.h"
+#include "common/base/hashes/md5.h"
 #include "common/encryption/client_key.h"
 #include "common/format/objects/record.h"
 #include "common/http/http_source.h"
@@ -18,6 +19,7 @@ struct receipt {
     struct record at;               /* It has only the deposit's locations. */
     bool is_encrypted;
     unsigned char object_id[OBJECT_ID_SIZE]; /* The ID in the encrypted frames, or zeros. */
+    char md5[MD5_HEX + 1]; /* The plain text's MD5 if the deposit has the store's key, or "". */
 };
 
 /* Appends the value of HEADER_RECEIPT. */

@@ -20,6 +20,7 @@
 #include "master/context.h"
 #include "master/health/health.h"
 #include "master/index/clock.h"
+#include "master/index/index.h"
 #include "master/index/trust.h"
 #include "master/objects/settings_change.h"
 #include "master/objects/sign_in_secret.h"
@@ -56,6 +57,11 @@ static struct {
 } pending;
 
 /* --- The fakes --- */
+
+unsigned index_format_marks(const struct index *)
+{
+    return 0;
+}
 
 const struct bucket_settings *buckets_find(const struct buckets *, const char *, size_t)
 {

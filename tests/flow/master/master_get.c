@@ -4,6 +4,7 @@
 #include "master/repair/flag.h"
 #include "tests/flow/fakes/fake_http.h"
 #include "tests/flow/fakes/fake_index.h"
+#include "tests/flow/fakes/fake_index_object.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_route.h"
@@ -30,6 +31,17 @@ uint64_t http_request_started_ms(const struct http_request *)
 bool index_may_be_suspect(const struct index *, const struct key *)
 {
     return false;
+}
+
+/* The store has no encrypted object. */
+unsigned index_format_marks(const struct index *)
+{
+    return 0;
+}
+
+void get_relayed(struct worker *, struct http_request *, const struct key *)
+{
+    ck_abort();
 }
 
 /* Only a restored index or a replica in doubt needs it. */

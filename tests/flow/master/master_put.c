@@ -4,6 +4,7 @@
 #include "common/base/hashes/md5.h"
 #include "master/api/api.h"
 #include "master/api/permit.h"
+#include "master/api/upload_key.h"
 #include "master/objects/edit.h"
 #include "master/objects/import_grant.h"
 #include "master/objects/put/put_state.h"
@@ -34,6 +35,19 @@
     "W1;garbage 1700000000 larder v1:1;garbage 1700000000 larder v2:1;"                            \
     "garbage 1700000000 larder v3:1;garbage 1700000000 larder v4:1;"                               \
     "garbage 1700000000 larder v5:1;"
+
+/* No upload in these tests is encrypted. */
+bool upload_key_choose(struct worker *, struct http_request *, const struct key *, bool,
+                       route_server *, const struct client_key **store_key)
+{
+    *store_key = NULL;
+    return true;
+}
+
+void upload_key_confirm(struct http_request *, const struct client_key *store_key)
+{
+    ck_assert_ptr_null(store_key);
+}
 
 /* No upload in these tests has a claim. */
 bool permit_find_sender(struct worker *, struct http_request *, struct account **)

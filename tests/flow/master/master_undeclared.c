@@ -8,12 +8,11 @@
  */
 #include <string.h>
 
-#include "common/http/http_head.h"
 #include "master/buckets/settings.h"
-#include "master/config.h"
 #include "master/context.h"
 #include "master/index/trust.h"
 #include "master/volumes/disks.h"
+#include "master/volumes/store_key.h"
 #include "master/volumes/undeclared.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
@@ -27,6 +26,7 @@ static const struct row {
     bool no_default_encryption;
     bool settings_are_incomplete; /* The index was rebuilt a moment ago. */
     bool others_declare;          /* Another volume has --encrypted-disks. */
+    bool uses_store_key;          /* It encrypts objects itself. */
     bool is_restored;             /* The index was restored from a backup. */
 
     /* The volume server. */
@@ -46,6 +46,7 @@ static const struct row {
 } rows[] = {
     {.name = "a new volume", .refusal = "the bucket safe", .is_held = true},
     {.name = "a declared volume", .declares = true},
+    {.name = "a store that encrypts with its key", .uses_store_key = true},
     {.name = "no default encryption", .no_default_encryption = true, .others_declare = true},
     {.name = "no response", .refusal = "does not respond", .is_down = true},
     {.name = "no owners", .refusal = "does not declare", .is_held = true, .reports_no_owner = true},
@@ -115,6 +116,11 @@ FAKE(bool, volumes_any_encrypted, struct volumes *)
     return current->others_declare;
 }
 
+FAKE(bool, store_key_is_in_use, const struct master *)
+{
+    return current->uses_store_key;
+}
+
 FAKE(bool, trust_may_judge_volumes, const struct master *)
 {
     return !current->is_restored;
@@ -149,48 +155,6 @@ TEST(only_new_undeclared_volumes_are_kept_out)
         bool is_held = undeclared_hold(&master, &facts, &report) != NULL;
         ck_row(is_held == row->is_held);
         ck_row(report.waits == row->is_held);
-    }
-}
-
-static bool some_volume_is_undeclared;
-
-FAKE(bool, disks_any_undeclared, struct volumes *)
-{
-    return some_volume_is_undeclared;
-}
-
-TEST(an_upload_that_asks_for_encryption_needs_declared_disks)
-{
-    static const struct upload {
-        const char *name;
-        const char *algorithm; /* The value of the header. */
-        bool has_declared, has_undeclared, allow_unencrypted;
-        enum status expected;
-    } uploads[] = {
-        {"declared disks", "AES256", .has_declared = true},
-        {"undeclared disks", "AES256", .has_undeclared = true, .expected = ST_NOT_IMPLEMENTED},
-        {"both kinds", "aes256", .has_declared = true, .has_undeclared = true,
-         .expected = ST_NOT_IMPLEMENTED},
-        {"no volume has responded", "AES256", .expected = ST_UNAVAILABLE},
-        {"an empty header", "", .has_undeclared = true},
-        {"the option", "AES256", .has_undeclared = true, .allow_unencrypted = true},
-    };
-    static struct config config;
-    static struct master master = {.config = &config};
-    static struct http_head head = {.header_count = 1};
-    static struct row store;
-    current = &store;
-
-    FOR_EACH (row, uploads) {
-        store.others_declare = row->has_declared;
-        some_volume_is_undeclared = row->has_undeclared;
-        config.allow_unencrypted = row->allow_unencrypted;
-        head.headers[0] =
-            (struct http_header){.name = "x-amz-server-side-encryption", .value = row->algorithm};
-
-        const char *why = NULL;
-        ck_row(undeclared_check_upload(&master, &head, &why) == row->expected);
-        ck_row((why != NULL) == (row->expected != ST_OK));
     }
 }
 

@@ -181,6 +181,7 @@ static enum status parse_info(const struct json *json, struct info *info)
     info->available = json_unsigned(json, "available");
     info->awaits_conversion = json_bool(json_member(json, "awaits_conversion"), false);
     info->has_lost_label = json_bool(json_member(json, "lost_label"), false);
+    info->lacks_key = json_bool(json_member(json, "missing_key"), false);
     record->has_tombstone = json_int(json_member(json, "tombstone"), -1) >= 0;
     record->tombstone = json_unsigned(json, "tombstone");
 

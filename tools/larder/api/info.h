@@ -24,6 +24,7 @@ struct info {
     bool is_unreadable;     /* Whether too few of the object's files are available to read it. */
     bool awaits_conversion; /* Whether --erasure asks for another form. */
     bool has_lost_label;    /* Whether the index has the label of lost_label.h for the object. */
+    bool lacks_key;         /* Whether the object has a key of the store that the store lacks. */
 };
 
 void info_init(struct info *info);

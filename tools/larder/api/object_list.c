@@ -6,6 +6,7 @@
 
 #include "common/base/json.h"
 #include "common/format/network/url.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/reports/version_report.h"
 #include "tools/larder/api/client.h"
@@ -104,6 +105,14 @@ bool object_list_parse(const struct json *item, struct listed_object *object)
     object->encrypted_size = (uint64_t)json_int(json_member(item, ENCRYPTED_SIZE_MEMBER), 0);
     object->time_ms = (uint64_t)json_int(json_member(item, "time"), 0);
     (void)snprintf(object->md5, sizeof object->md5, "%s", md5 ? md5 : "");
+
+    const char *stored_md5 = json_text(json_member(item, STORED_MD5_MEMBER));
+    uint64_t stored_size = object->encrypted_size ? object->encrypted_size : object->size;
+    object->stored_size =
+        (uint64_t)json_int(json_member(item, STORED_SIZE_MEMBER), (int64_t)stored_size);
+    (void)snprintf(object->stored_md5, sizeof object->stored_md5, "%s",
+                   stored_md5 ? stored_md5 : object->md5);
+
     object->is_readable = json_bool(json_member(item, "readable"), false);
     object->latest = json_bool(json_member(item, "latest"), false);
     object->marker = json_bool(json_member(item, "marker"), false);

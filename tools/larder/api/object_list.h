@@ -32,9 +32,12 @@ struct object_list {
 struct listed_object {
     struct key key;
     uint64_t size, time_ms;
-    uint64_t encrypted_size; /* The stored size of an encrypted object, and otherwise 0. */
+    uint64_t encrypted_size; /* The stored size if a client's key encrypts it, and otherwise 0. */
     char md5[MD5_HEX + 1];   /* The MD5 in hex, or "" if it is not known. */
-    bool is_readable;        /* This is false if the master has not examined the object's files. */
+    /* The size and the MD5 of the replicas, which differ from the above for an encrypted object. */
+    uint64_t stored_size;
+    char stored_md5[MD5_HEX + 1];
+    bool is_readable; /* This is false if the master has not examined the object's files. */
     /* These members are set only in a listing of versions. */
     struct version_id version;
     bool latest, marker;

@@ -190,6 +190,13 @@ bool salvage_run(const struct download *download)
         return false;
     }
 
+    if (salvage.object.stored_size != salvage.object.size) {
+        output_error("could not salvage the object, because it is encrypted with the store's key. "
+                     "You can still read the ranges before and after a corrupt block, for example "
+                     "with 'curl -r FIRST-LAST'");
+        return false;
+    }
+
     /* An existing file may be a better copy, so it is never replaced. */
     salvage.fd = open(download->file, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
     if (salvage.fd < 0) {

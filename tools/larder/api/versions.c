@@ -43,6 +43,12 @@ bool versions_find(struct client *client, const struct key *key, struct version_
         object->encrypted_size = 0;
     if (!md5 || md5_parse(md5, object->md5))
         object->md5[0] = 0;
+
+    if (!decimal_parse(client_header(client, HEADER_STORED_SIZE), &object->stored_size))
+        object->stored_size = object->encrypted_size ? object->encrypted_size : object->size;
+    const char *stored_md5 = client_header(client, HEADER_STORED_MD5);
+    if (!stored_md5 || md5_parse(stored_md5, object->stored_md5))
+        memcpy(object->stored_md5, object->md5, sizeof object->md5);
     return true;
 }
 

@@ -158,10 +158,11 @@ int offsite_run(int argc, char **argv)
          "restore a part of a lost bucket, and give up the old versions, locks and ACLs of the "
          "rest"},
         {"root-password-file", 0, OPTION_TEXT, &o.root_password_file, 0, 0, NULL, "FILE",
-         "file with the copied store's root password, which opens its access keys and settings "
+         "file with the copied store's root password, which opens its access keys, settings and "
+         "encrypted objects "
          "(default: try this store's password, and then ask)"},
         {"without-keys", 0, OPTION_FLAG, &o.without_keys, 0, 0, NULL, NULL,
-         "restore neither the access keys nor the store's own settings"},
+         "restore neither the access keys, nor the store's own settings, nor its encryption key"},
         {"without-tags", 0, OPTION_FLAG, &o.without_tags, 0, 0, NULL, NULL,
          "restore even if policies or lifecycle rules depend on objects' tags, which a mirror "
          "lacks"},

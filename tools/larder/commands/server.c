@@ -209,7 +209,8 @@ static int configure(struct machine *machine)
     listed_name_follow(machine);
     if (!addresses_choose(machine))
         return EXIT_FAILED;
-    bool ok = security_decide(machine) && sso_options_choose(machine) && secrets_dir_check(machine);
+    bool ok = security_decide(machine) && sso_options_choose(machine) &&
+              secrets_dir_check(machine) && ring_file_check(machine);
     return ok ? NEXT_PHASE : EXIT_TROUBLE;
 }
 
@@ -219,7 +220,8 @@ static int check_start(struct machine *machine)
 {
     if (!addresses_check_ports(machine) || !giving_up_check(machine))
         return EXIT_FAILED;
-    if (machine->is_new && machine->members->joined && !join_contact_master(machine))
+    if (machine->is_new && machine->members->joined &&
+        (!join_contact_master(machine) || !ring_file_check_join(machine)))
         return EXIT_FAILED;
 
     if (directories_have_changed(machine))

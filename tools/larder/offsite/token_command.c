@@ -12,8 +12,8 @@
 #include "common/access/secret.h"
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/protocol/reports/account_report.h"
 #include "common/protocol/routes.h"
-#include "common/protocol/volume_list.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/offsite/options.h"
@@ -127,18 +127,16 @@ void token_command_set_masters(struct offsite_token *token, struct client *clien
         buf_addf(&token->masters, "%s%s", token->masters.len ? "," : "", *master);
 }
 
-/* The restore's own access key may not list the volumes. If this fails, the store still refuses a
- * bucket that needs encrypted disks, only later. */
+/* If the request fails, the store still refuses a
+ * bucket that needs encryption, only later. */
 static bool has_plain_disks(struct client *admin)
 {
     enum status st;
-    SCOPED_VOLUME_LIST volumes = {};
-    (void)volume_list_read(&volumes, client_get_json(admin, ROUTE_VOLUMES, &st));
-
-    for (size_t i = 0; i < volumes.count; i++)
-        if (!volumes.items[i].encrypted)
-            return true;
-    return false;
+    struct account_report report;
+    SCOPED_JSON *json = client_get_json(admin, ROUTE_ACCOUNT, &st);
+    account_report_read(&report, json);
+    wire_memory_free(&report.memory);
+    return report.encryption == ENCRYPTION_IGNORED || report.encryption == ENCRYPTION_REFUSED;
 }
 
 static bool fill(struct offsite_token *token, const struct offsite_options *options)

@@ -616,17 +616,23 @@ static bool has_changed(const struct examiner *examiner, const struct fetched *b
              is_relevant(examiner, &after->alternate.record)));
 }
 
-/* Adds a finding if the index has lost the label, and check_label() has not reported that. */
+/* Adds a finding if the store lacks the object's key, or if the index has lost the label and
+ * check_label() has not reported that. */
 static void check_indexed_label(const struct fetched *fetched, struct findings *findings)
 {
     const struct info *info = findings->at_alternate ? &fetched->alternate : &fetched->home;
+    struct comparison comparison = {.findings = findings};
+    if (info->lacks_key)
+        add_finding(&comparison, PROBLEM_LABEL, replica_at(""), findings->generation,
+                    "the store lacks the key with which it has encrypted the object; see "
+                    "larder-encryption(7), 'A key is missing'");
+
     if (!info->has_lost_label || findings->unreadable)
         return;
     for (size_t i = 0; i < findings->count; i++)
         if (findings->list[i].problem == PROBLEM_LABEL)
             return;
 
-    struct comparison comparison = {.findings = findings};
     add_finding(&comparison, PROBLEM_LABEL, replica_at(""), findings->generation,
                 "the index has lost the object's label. If its files have their attributes again, "
                 "rebuild the index; see larder-encryption(7), 'Lost labels'");

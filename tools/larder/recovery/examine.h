@@ -33,7 +33,7 @@ enum problem {
     PROBLEM_UNDER_REPLICATED, /* The object is under-replicated. */
     PROBLEM_TOMBSTONE,        /* A tombstone on a volume marks the current version as deleted. */
     PROBLEM_UNKNOWN,          /* Only an old disk has the version; see old_disk.h. */
-    PROBLEM_LABEL,            /* An encrypted object has lost its label; see lost_label.h. */
+    PROBLEM_LABEL,            /* An encrypted object has lost its label (lost_label.h) or key. */
     PROBLEM_COUNT
 };
 

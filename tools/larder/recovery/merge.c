@@ -38,12 +38,12 @@ static bool is_history(const struct key *key)
     return version_key_split(key->bytes, key->len, &parts);
 }
 
-/* Reads the next record. If the index has lost its encryption label, the version becomes a suspect
- * here, because that loss need not show in the record or in the files. */
+/* Reads the next record. If the index has lost its encryption label or key, the version becomes a
+ * suspect here, because that loss need not show in the record or in the files. */
 static enum status read_record(struct keylist *list, struct scan *scan, struct info *info)
 {
     enum status st = keylist_next(list, info);
-    if (st || !info->has_lost_label)
+    if (st || (!info->has_lost_label && !info->lacks_key))
         return st;
 
     struct key object, space;

@@ -546,6 +546,8 @@ enum status newindex_add_meta(struct newindex *index, const struct key *key,
     SCOPED_BUF value = {};
     if (meta_is_encrypted(meta))
         index->marks |= FORMAT_CLIENT_KEYS;
+    if (meta_has_store_key(meta))
+        index->marks |= FORMAT_STORE_KEY;
     meta_encode(&value, meta, record->generation, record->md5);
     return put(index, INDEX_META, key->bytes, key->len, &value);
 }

@@ -45,6 +45,7 @@
 #include "tools/larder/server/security/access_keys.h"
 #include "tools/larder/server/security/copy_keeper.h"
 #include "tools/larder/server/security/provisions.h"
+#include "tools/larder/server/security/ring_file.h"
 #include "tools/larder/server/security/root_key.h"
 
 enum {
@@ -160,6 +161,7 @@ struct machine {
     struct access_keys access_keys;
     struct root_key root_key;
     struct copy_keeper copy_keeper;
+    struct ring_file ring_file;
     struct provisions provisions;
     char webhooks[FILE_PATH_SIZE]; /* The master's file of webhook targets, or "". */
     struct sso_options sso;

@@ -378,6 +378,7 @@ static struct observation check_store(struct supervisor *supervisor)
     struct observation seen = monitor_check(machine);
 
     if (seen.responded) {
+        ring_file_sync(machine);
         access_keys_sync(machine);
         provisions_apply(machine);
     }

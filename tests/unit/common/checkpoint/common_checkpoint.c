@@ -329,8 +329,8 @@ TEST(what_is_none_is_refused_at_once)
 
     /* A newer format is refused with its number. */
     checkpoint_reader_reset(reader);
-    ck_assert_int_eq(checkpoint_reader_feed(reader, "LARDERCP\0\0\0\11", 12), ST_NOT_IMPLEMENTED);
-    ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "version 9"));
+    ck_assert_int_eq(checkpoint_reader_feed(reader, "LARDERCP\0\0\0\21", 12), ST_NOT_IMPLEMENTED);
+    ck_assert_ptr_nonnull(strstr(checkpoint_reader_error(reader), "version 17"));
 
     checkpoint_reader_reset(reader);
     /* An oversized block is refused before any memory is allocated for it. */

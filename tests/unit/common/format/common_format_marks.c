@@ -22,8 +22,8 @@ TEST(only_known_marks_in_their_order_are_read)
         {"only a separator", " ", .marks = 0, .unread = " "},
         {"the first two marks", " versions fragments", FORMAT_VERSIONS | FORMAT_FRAGMENTS,
          .unread = ""},
-        {"the last mark", " client-keys", FORMAT_CLIENT_KEYS, .unread = ""},
-        {"all marks", " versions fragments client-keys", FORMAT_MARKS_ALL, .unread = ""},
+        {"the last mark", " store-key", FORMAT_STORE_KEY, .unread = ""},
+        {"all marks", " versions fragments client-keys store-key", FORMAT_MARKS_ALL, .unread = ""},
         {"an unknown mark", " fragments later", FORMAT_FRAGMENTS, .unread = " later"},
         {"the wrong order", " client-keys versions", FORMAT_CLIENT_KEYS, .unread = " versions"},
     };
@@ -43,13 +43,16 @@ TEST(only_known_marks_in_their_order_are_read)
 }
 
 /* The label is the header Larder-Encrypted in an object's metadata. It says that the object is
- * encrypted with a client's key. */
-TEST(only_a_label_marks_the_index)
+ * encrypted. */
+TEST(only_a_label_or_the_key_ring_marks_the_index)
 {
     static const struct {
         const char *name, *key, *value;
         unsigned marks;
     } rows[] = {{"label", INDEX_META "/k", "I1 1 1 1 \nLarder-Encrypted: 1\n", FORMAT_CLIENT_KEYS},
+                {"the store's key", INDEX_META "/k", "I1 1 1 1 \nLarder-Encrypted: 2 ID\n",
+                 FORMAT_CLIENT_KEYS | FORMAT_STORE_KEY},
+                {"the key ring", INDEX_BUCKET "admin", "{\"key-ring\":\"\"}", FORMAT_STORE_KEY},
                 {"user's text", INDEX_META "/k", "I1 1 1 1 \nx-amz-meta-a: Larder-Encrypted: 1\n",
                  .marks = 0},
                 {"other entry", INDEX_ROSTER, "\nLarder-Encrypted: 1\n", .marks = 0},

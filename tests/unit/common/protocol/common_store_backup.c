@@ -54,7 +54,8 @@ TEST(only_chosen_values_are_saved_and_a_secret_is_not_in_the_clear)
     store_backup_write(&text,
                        &(struct store_backup){.settings = store_backup_settings(&roster, &memory),
                                               .keys = BACKUP_KEYS_NO_PASSWORD,
-                                              .encrypted = ""});
+                                              .encrypted = "",
+                                              .key_ids = ""});
     wire_memory_free(&memory);
 
     SCOPED_JSON *json = json_parse(text.data, text.len, NULL);
@@ -80,6 +81,7 @@ TEST(the_content_opens_only_unchanged_and_with_its_password)
     struct backup_content content = {.store = "id",
                                      .time_ms = 7,
                                      .settings = store_backup_settings(NULL, &memory),
+                                     .key_ring = "the keys\n",
                                      .export = "app s\xe9 read\n"};
     content.settings.values[SHARED_S3_URL] = "https://s3.example/?token";
     SCOPED_BUF encrypted = {};
@@ -88,6 +90,7 @@ TEST(the_content_opens_only_unchanged_and_with_its_password)
     struct backup_content opened = {};
     ck_assert(store_backup_decrypt(encrypted.data, PASSWORD, &opened, &memory));
     ck_assert_str_eq(opened.store, content.store);
+    ck_assert_str_eq(opened.key_ring, content.key_ring);
     ck_assert_uint_eq(opened.time_ms, content.time_ms);
     ck_assert_str_eq(opened.settings.values[SHARED_S3_URL], content.settings.values[SHARED_S3_URL]);
     ck_assert_str_eq(opened.export, content.export);

@@ -386,7 +386,8 @@ static void say_secrets(const struct job *job)
     if (*dir && disk_survey_find_file(&job->survey, COPY_FILE))
         say("Record the root password outside this machine now. It is in %s.\n"
             "The store's secrets are in %s, and the data directories have only an\n"
-            "encrypted copy. If the system disk fails, this command opens it with that password.\n",
+            "encrypted copy. If the system disk fails, this command opens it with that password.\n"
+            "If you lose both, the objects that the store has encrypted are lost too.\n",
             job->conf.options.root_password_file, dir);
     else if (*dir)
         say("The store's secrets are only in %s. Back that directory up now, or\n"

@@ -17,7 +17,10 @@
 #include "common/base/text.h"
 #include "common/encryption/cipher_label.h"
 #include "common/encryption/frames.h"
+#include "common/store_key/key_ring.h"
 #include "tools/larder/recovery/ciphertext.h"
+#include "tools/larder/server/security/ring_file.h"
+#include "tools/larder/server/security/root_key.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/destination.h"
@@ -26,9 +29,10 @@
 #include "tools/larder/terminal/output.h"
 
 struct decrypt {
-    char *name_option, *label_option, *output_option;
-    struct client_key key; /* The client's encryption key. */
-    struct key name;       /* The object's name, or the candidate that is being tried. */
+    char *name_option, *label_option, *output_option, *dir_option;
+    struct client_key
+        key;         /* The client's encryption key, or the store's key that is being tried. */
+    struct key name; /* The object's name, or the candidate that is being tried. */
     bool has_label;
     struct cipher_label label;
     uint64_t layout_size; /* The size of the plain text according to the label's layout. */
@@ -74,10 +78,11 @@ static bool read_label(struct decrypt *job)
         job->label_option ? text_trim(job->label_option) : ciphertext_label(&job->input);
     job->has_label = text && !text_is_one_of("none", text);
     if (job->has_label && !cipher_label_parse(&job->label, text))
-        return fail(job,
-                    job->label_option
-                        ? "--label must be 'none', or a label's whole value, which begins with '1 '"
-                        : bad_label);
+        return fail(
+            job,
+            job->label_option
+                ? "--label must be 'none', or a label's whole value, which begins with '1 ' or '2 '"
+                : bad_label);
     return true;
 }
 
@@ -118,6 +123,38 @@ static bool find_name(struct decrypt *job)
     return ciphertext_find_name(path, &job->name, name_fits, job);
 }
 
+/* Finds the object's name, and with --dir also its key. Without a label, it tries every key. */
+static bool find_key_and_name(struct decrypt *job)
+{
+    const struct key_ring *ring = key_ring_of_process();
+    if (!job->dir_option)
+        return find_name(job);
+
+    for (size_t i = 0; i < ring->count; i++) {
+        job->key = ring->keys[i];
+        bool may_fit =
+            !job->has_label || !memcmp(job->key.id, job->label.key_id, sizeof job->key.id);
+        if (may_fit && find_name(job))
+            return true;
+    }
+    return false;
+}
+
+/* Checks that the command line gives the kind of key that the label asks for. */
+static bool check_key_kind(const struct decrypt *job)
+{
+    if (job->label.has_store_key && !job->dir_option)
+        return fail(job,
+                    "it is encrypted with the store's key. Put the root password into KEYFILE, "
+                    "and name a data directory of the store with --dir");
+    if (!job->label.has_store_key && job->dir_option)
+        return fail(
+            job, "it is encrypted with a client's key. Put that into KEYFILE, and leave out --dir");
+    if (job->dir_option && !key_ring_find(key_ring_of_process(), job->label.key_id))
+        return fail(job, "that directory lacks its key. Try a disk that the store has used later");
+    return true;
+}
+
 /* Verifies the label, and makes the frames follow its layout. */
 static bool apply_label(struct decrypt *job)
 {
@@ -150,7 +187,9 @@ static bool begin(struct decrypt *job)
 
     if (!read_label(job))
         return false;
-    if (!find_name(job))
+    if (job->has_label && !check_key_kind(job))
+        return false;
+    if (!find_key_and_name(job))
         return fail(
             job,
             job->has_label
@@ -227,6 +266,15 @@ static bool decrypt_files(struct decrypt *job, char *const *args, int count)
     return destination_finish(&job->output);
 }
 
+static bool read_keys(struct decrypt *job, const char *path)
+{
+    SCOPED_BUF password = {};
+    if (!job->dir_option)
+        return key_file_read(&job->key, path);
+    return root_key_read_password(path, &password) &&
+           ring_file_open_directory(job->dir_option, buf_text(&password), key_ring_of_process());
+}
+
 static int decrypt(void *arg, char *const *args, int count)
 {
     struct decrypt *job = arg;
@@ -235,7 +283,7 @@ static int decrypt(void *arg, char *const *args, int count)
         name += strlen("s3://");
     if (name && !arguments_key(name, false, &job->name))
         return EXIT_TROUBLE;
-    if (!key_file_read(&job->key, args[0]))
+    if (!read_keys(job, args[0]))
         return EXIT_TROUBLE;
 
     interrupt_watch();
@@ -255,10 +303,11 @@ static int decrypt(void *arg, char *const *args, int count)
 }
 
 static const char summary[] =
-    "Decrypts one object that was stored with a client's key (SSE-C), without a store. KEYFILE\n"
-    "contains the key's 32 bytes, either raw, in base64 or in hex. FILE is a replica, a copy\n"
-    "from 'larder follow', or standard input ('-'). For an erasure-coded object, name all its\n"
-    "data fragments, in any order.\n\n"
+    "Decrypts one object without a store. For an object with a client's key (SSE-C), KEYFILE\n"
+    "contains the key's 32 bytes, either raw, in base64 or in hex. For an object with the store's\n"
+    "key, it contains the root password, and --dir names any data directory of the store.\n\n"
+    "FILE is a replica, a copy from 'larder follow', or standard input ('-'). For an\n"
+    "erasure-coded object, name all its data fragments, in any order.\n\n"
     "Every byte is verified before it is written. Only the object's label shows whether whole\n"
     "parts of a multipart upload are missing, so the command warns if such an object has no\n"
     "label; see larder-files(5), 'Encrypted objects'.\n\n"
@@ -267,7 +316,9 @@ static const char summary[] =
     "  # Decrypt cat.jpg of the bucket photos, which 'larder offsite restore --to' has written.\n"
     "  larder decrypt my.key /mnt/restored/photos/cat.jpg -o cat.jpg\n"
     "  # Decrypt a file whose path does not show the object's name.\n"
-    "  larder decrypt my.key download.bin --name photos/cat.jpg -o cat.jpg";
+    "  larder decrypt my.key download.bin --name photos/cat.jpg -o cat.jpg\n"
+    "  # Decrypt a replica that has the store's key.\n"
+    "  larder decrypt password.txt --dir /mnt/disk1/larder REPLICA -o cat.jpg";
 
 int decrypt_run(int argc, char **argv)
 {
@@ -277,6 +328,8 @@ int decrypt_run(int argc, char **argv)
          "file to write; a failure leaves it unchanged (default: standard output)"},
         {"name", 0, OPTION_TEXT, &job.name_option, 0, 0, NULL, "BUCKET/NAME",
          "original name of the object, written as in a URL (default: from the path)"},
+        {"dir", 0, OPTION_TEXT, &job.dir_option, 0, 0, NULL, "DIR",
+         "data directory whose keys the root password in KEYFILE opens (default: none)"},
         {"label", 0, OPTION_TEXT, &job.label_option, 0, 0, NULL, "TEXT",
          "label of the object, or 'none' (default: from the file's attributes)"},
     };

@@ -65,9 +65,15 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
     replica->responded = !volume_file_head(fetcher, &file, true, &replica->copy, replica->why);
 }
 
+struct encryption {
+    bool is_on, has_client_key;
+    uint64_t plain_size;
+};
+
 /* Returns the stored size that the master lists for this version, or -1 if it is not known. A coded
- * object has its size in its manifest. Sets *plain_size only if the object is encrypted. */
-static int64_t find_size(struct client *client, const struct info *info, int64_t *plain_size)
+ * object has its size in its manifest. Sets *encryption only if the object is encrypted. */
+static int64_t find_size(struct client *client, const struct info *info,
+                         struct encryption *encryption)
 {
     struct listed_object object;
     struct key key;
@@ -80,12 +86,12 @@ static int64_t find_size(struct client *client, const struct info *info, int64_t
     if (info->record.state == KEY_LIVE) {
         bool is_found = version.kind ? versions_find(client, &key, version, &object, &why)
                                      : object_list_find(client, &key, &object, &st) == OBJECT_FOUND;
-        known = is_found && strcmp(object.md5, info->record.md5) == 0;
+        known = is_found && strcmp(object.stored_md5, info->record.md5) == 0;
     }
 
-    if (known && object.encrypted_size) {
-        *plain_size = (int64_t)object.size;
-        return (int64_t)object.encrypted_size;
+    if (known && object.stored_size != object.size) {
+        *encryption = (struct encryption){true, object.encrypted_size > 0, object.size};
+        return (int64_t)object.stored_size;
     }
     if (info->record.manifest_count)
         return (int64_t)info->record.manifests[0].size;
@@ -319,15 +325,15 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
     SCOPED_BUF out = {};
     struct probes probes;
     bool ok;
-    int64_t plain_size = -1;
+    struct encryption encryption = {};
 
     if (json) {
         add_record_json(info, &out);
         add_properties(client, info, true, &out);
-        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &plain_size), &probes);
-        if (plain_size >= 0) {
-            json_put_text(&out, "encryption", "SSE-C");
-            json_put_uint(&out, "plain_size", (uint64_t)plain_size);
+        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &encryption), &probes);
+        if (encryption.is_on) {
+            json_put_text(&out, "encryption", encryption.has_client_key ? "SSE-C" : "SSE-S3");
+            json_put_uint(&out, "plain_size", encryption.plain_size);
         }
         add_replicas_json(&probes, &out);
         json_close_object(&out);
@@ -339,11 +345,12 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
         print_counts(&info->record);
         (void)fflush(stdout); /* A volume server may take seconds to respond. */
 
-        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &plain_size), &probes);
+        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &encryption), &probes);
         print_replicas(&probes);
-        if (plain_size >= 0)
-            say("encrypted:  with a client's key (SSE-C), %" PRId64 " bytes of plain text\n",
-                plain_size);
+        if (encryption.is_on)
+            say("encrypted:  with %s, %" PRIu64 " bytes of plain text\n",
+                encryption.has_client_key ? "a client's key (SSE-C)" : "the store's key (SSE-S3)",
+                encryption.plain_size);
         print_pending_work(info);
     }
 
@@ -460,8 +467,9 @@ static const char summary[] =
     "'2of4+2'. In JSON, that is the member \"label\".\n\n"
     "The lines 'retention', 'legal hold' and 'tag' appear if the object has them. In a 'tag'\n"
     "line, characters beyond ASCII and any '=' in the tag's key are percent-encoded.\n\n"
-    "An object that is encrypted with a client's key has the line 'encrypted', or in JSON\n"
-    "\"encryption\":\"SSE-C\" and \"plain_size\":N. Its MD5 and replicas are the ciphertext's.\n\n"
+    "An encrypted object has the line 'encrypted', or in JSON\n"
+    "\"encryption\":\"SSE-C\" or \"SSE-S3\", and \"plain_size\":N. Its MD5 and replicas are the\n"
+    "ciphertext's.\n\n"
     "--json prints {\"key\":encoded, \"state\":S, \"generation\":N, \"md5\":hex or \"\",\n"
     "\"replicas\":[{\"location\":L, \"state\":S, \"size\":N}, ...]}. If they apply, it adds\n"
     "\"version\":ID, \"marker\":true|false, \"retention\":{\"mode\":M, \"until\":TIME},\n"

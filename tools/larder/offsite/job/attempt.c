@@ -52,6 +52,7 @@ int offsite_copy(const struct offsite_options *options, bool once)
         downloader_close(&job.downloaders[i]);
     json_free(job.lineage);
     json_free(job.buckets);
+    buf_free(&job.saved_keys);
     copy_close(&job.copy);
     offsite_target_free(&job.target);
     offsite_store_close(&job.store);

@@ -15,6 +15,7 @@
 #include "tools/larder/offsite/job/night.h"
 #include "tools/larder/offsite/job/store_listing.h"
 #include "tools/larder/offsite/job/watcher.h"
+#include "tools/larder/offsite/needed_keys.h"
 #include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/saved_settings.h"
 #include "tools/larder/offsite/schedule.h"
@@ -96,7 +97,8 @@ static bool run_batch(struct key_batch *batch, struct list_writer *changes)
     return good;
 }
 
-static bool copy_keys(struct key_batch *batch, const char *const *keys, struct list_writer *changes)
+static bool copy_keys(struct key_batch *batch, const char *const *keys, struct list_writer *changes,
+                      struct buf *needed_keys)
 {
     for (; *keys; keys++) {
         struct batch_key key = {};
@@ -107,6 +109,7 @@ static bool copy_keys(struct key_batch *batch, const char *const *keys, struct l
             return false;
         }
 
+        needed_keys_add(needed_keys, &key.lines);
         key_batch_add(batch, &key);
         if (key_batch_is_full(batch) && !run_batch(batch, changes))
             return false;
@@ -121,7 +124,11 @@ static enum job_result copy_changes(struct follower *follower, const char *const
     struct list_writer changes = {};
     enum job_result result = JOB_FAILED;
 
-    if (copy_keys(&batch, keys, &changes)) {
+    SCOPED_BUF needed_keys = {};
+    bool is_copied = copy_keys(&batch, keys, &changes, &needed_keys);
+    if (is_copied && !needed_keys_are_in(&needed_keys, buf_text(&job->saved_keys))) {
+        result = JOB_BROKEN; /* The store has a new key, which only a night can save. */
+    } else if (is_copied) {
         /* The settings are read last, so that a restore cannot put an object under an old policy.
          */
         bool is_due = loop_now_ms() >= follower->settings_at_ms;

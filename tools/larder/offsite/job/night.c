@@ -14,6 +14,7 @@
 
 #include "common/base/json.h"
 #include "common/base/loop.h"
+#include "common/protocol/store_backup.h"
 #include "tools/larder/offsite/copy/state.h"
 #include "tools/larder/offsite/job/holds.h"
 #include "tools/larder/offsite/job/key_batch.h"
@@ -24,6 +25,7 @@
 #include "tools/larder/offsite/job/scrub.h"
 #include "tools/larder/offsite/job/store_listing.h"
 #include "tools/larder/offsite/mirror/convert.h"
+#include "tools/larder/offsite/needed_keys.h"
 #include "tools/larder/offsite/outcome.h"
 #include "tools/larder/offsite/saved_settings.h"
 #include "tools/larder/offsite/saved_store.h"
@@ -55,6 +57,7 @@ struct night_run {
     struct list_head head;
     struct night_summary summary;
     struct json *buckets; /* The settings at the night's beginning. */
+    struct buf needed_keys;
     struct scrub scrub;
 };
 
@@ -143,6 +146,7 @@ static bool record_key(struct night_run *run, const struct batch_key *key)
     struct file_table *files = &run->job->copy.files;
     retirement_note_listed(files, &key->before);
     retirement_note_needed(files, &key->lines);
+    needed_keys_add(&run->needed_keys, &key->lines);
     key_rules_count(&run->summary, &key->lines, &key->before);
 
     if (key->lines.count && !list_write_key(&run->night, &key->lines))
@@ -209,6 +213,23 @@ static void add_summaries(struct night_run *run)
     head->nights[head->night_count++] = run->summary;
 }
 
+/* Returns whether the night has the store's keys that its objects need, and otherwise prints why.
+ */
+static bool check_keys(struct night_run *run, const struct json *store)
+{
+    struct buf *saved = &run->job->saved_keys;
+    buf_clear(saved);
+    buf_adds(saved, needed_keys_saved(store));
+    if (needed_keys_are_in(&run->needed_keys, buf_text(saved)))
+        return true;
+
+    output_error("the night is incomplete, because it has encrypted objects without their key. The "
+                 "store must have that key, and a root password of at least %d characters; see "
+                 "'larder status'",
+                 BACKUP_PASSWORD_MIN);
+    return false;
+}
+
 static enum job_result save_night(struct night_run *run)
 {
     struct copy_job *job = run->job;
@@ -238,7 +259,8 @@ static enum job_result save_night(struct night_run *run)
     head.is_nightly = job->config.nightly;
     head.buckets = buckets;
     head.store = store ? store : run->state.head.store;
-    bool is_complete = !run->summary.lacking && has_settings && store;
+    bool has_keys = check_keys(run, head.store);
+    bool is_complete = !run->summary.lacking && has_settings && store && has_keys;
 
     /* The night may share its second with its own changes lists, because it replaces them. */
     if (!run->has_saved_changes)
@@ -304,6 +326,7 @@ static void free_run(struct night_run *run)
     list_writer_free(&run->changes);
     head_free(&run->head);
     json_free(run->buckets);
+    buf_free(&run->needed_keys);
     scrub_free(&run->scrub);
 }
 

@@ -9,10 +9,14 @@
 
 #include "common/format/objects/stored_headers.h"
 #include "common/protocol/ciphertext.h"
+#include "common/store_key/masked_digests.h"
 #include "tools/larder/api/upload.h"
 #include "tools/larder/files/name_claims.h"
 #include "tools/larder/files/tree.h"
+#include "tools/larder/offsite/needed_keys.h"
+#include "tools/larder/offsite/restore/plain_frames.h"
 #include "tools/larder/offsite/restore/saved_file.h"
+#include "tools/larder/offsite/restore/saved_ring.h"
 #include "tools/larder/offsite/restore/task_batch.h"
 #include "tools/larder/offsite/restore/version_request.h"
 #include "tools/larder/terminal/destination.h"
@@ -22,6 +26,8 @@
 #define NO_PATH                                                                                    \
     "the key is not a valid path, because it has a '.' or '..' component, contains '//' or ends "  \
     "in '/'. Restore it into a store"
+
+#define NO_KEY "it is encrypted with the store's key, which could not be opened"
 
 enum { PIECE = 128 * 1024 };
 
@@ -35,13 +41,15 @@ struct place {
     int dir;
     const char *name;
     bool is_taken; /* A file has that name already. */
+    struct meta meta;
+    bool decrypts; /* The object has the store's key. */
 };
 
 /* --- Writing a file --- */
 
-/* Copies the file, and sets `md5`. */
+/* Copies the file, through `plain` unless that is NULL, and sets `md5`. */
 static enum attempt copy_bytes(const struct saved_file *file, struct destination *output,
-                               char md5[MD5_HEX + 1])
+                               struct plain_frames *plain, char md5[MD5_HEX + 1])
 {
     struct medium *medium = file->source->chosen.copy.medium;
     struct medium_reader *reader = medium_read_begin(medium, file->name.data, false);
@@ -51,7 +59,9 @@ static enum attempt copy_bytes(const struct saved_file *file, struct destination
     bool is_written = digest != NULL;
     for (size_t len; is_written && (len = medium_read(reader, piece, sizeof piece));) {
         md5_update(digest, piece, len);
-        is_written = destination_write(output, piece, len) && !interrupt_seen();
+        is_written =
+            plain ? plain_frames_add(plain, piece, len) : destination_write(output, piece, len);
+        is_written &= !interrupt_seen();
     }
     if (is_written)
         is_written = !md5_finish_hex(digest, md5);
@@ -65,7 +75,8 @@ static enum attempt copy_bytes(const struct saved_file *file, struct destination
 
 /* Gives the file the object's time, and the label that `larder decrypt` looks for. That command
  * also works without a label, so the file system need not have extended attributes. */
-static bool set_attributes(struct destination *output, const struct version_entry *version)
+static bool set_attributes(struct destination *output, const struct version_entry *version,
+                           bool is_ciphertext)
 {
     SCOPED_BUF lines = {};
     if (!version_entry_headers(version, &lines)) {
@@ -75,7 +86,7 @@ static bool set_attributes(struct destination *output, const struct version_entr
 
     size_t len;
     const char *label = stored_headers_find(buf_text(&lines), STORED_ENCRYPTED, &len);
-    if (label)
+    if (label && is_ciphertext)
         (void)fsetxattr(output->fd, "user." CIPHERTEXT_LABEL, label, len, 0);
 
     uint64_t ms = version_client_time_ms(version, buf_text(&lines));
@@ -86,16 +97,26 @@ static bool set_attributes(struct destination *output, const struct version_entr
     return true;
 }
 
-static enum attempt fill(const struct saved_file *file, struct destination *output)
+static enum attempt fill(const struct saved_file *file, const struct place *place,
+                         struct destination *output)
 {
+    struct plain_frames *plain = NULL;
+    if (place->decrypts) {
+        plain = plain_frames_new(&place->meta, &file->lines->key, output);
+        if (!plain)
+            return ATTEMPT_CORRUPT;
+    }
+
     char md5[MD5_HEX + 1];
-    enum attempt attempt = copy_bytes(file, output, md5);
+    enum attempt attempt = copy_bytes(file, output, plain, md5);
+    bool is_authentic = !plain || plain_frames_are_complete(plain);
+    plain_frames_free(plain);
     if (attempt != ATTEMPT_DONE)
         return attempt;
-    if (!file->is_corrupt && strcmp(md5, file->line->version.md5) != 0)
+    if (!file->is_corrupt && (!is_authentic || strcmp(md5, file->line->version.md5) != 0))
         return ATTEMPT_CORRUPT;
 
-    if (!set_attributes(output, &file->line->version))
+    if (!set_attributes(output, &file->line->version, !place->decrypts))
         return ATTEMPT_FAILED;
     return destination_finish(output) ? ATTEMPT_DONE : ATTEMPT_FAILED;
 }
@@ -111,7 +132,7 @@ static enum attempt write_file(void *arg, const struct saved_file *file)
     if (destination_open(&output, buf_text(&path), place->dir, place->name)) {
         /* Keep a file that has appeared since examine_place(). */
         output.only_creates = !place->is_taken;
-        attempt = fill(file, &output);
+        attempt = fill(file, place, &output);
     }
     bool stops = output.full || interrupt_seen();
     destination_close(&output);
@@ -124,16 +145,16 @@ static enum attempt write_file(void *arg, const struct saved_file *file)
 
 /* --- One key --- */
 
-static bool has_content(const struct place *place, const struct stat *info,
-                        const struct version_entry *version)
+static bool has_content(const struct place *place, const struct stat *info, uint64_t size,
+                        const char *md5)
 {
-    if ((uint64_t)info->st_size != line_stored_size(version))
+    if ((uint64_t)info->st_size != size)
         return false;
 
     struct upload file;
     bool is_same = upload_open(&file, place->dir, place->name, O_NOFOLLOW | O_NONBLOCK);
     if (is_same)
-        is_same = upload_digest(&file, NULL) && !strcmp(file.md5, version->md5);
+        is_same = upload_digest(&file, NULL) && !strcmp(file.md5, md5);
     upload_close(&file);
     return is_same;
 }
@@ -148,14 +169,22 @@ static bool examine_place(struct source *source, const struct key_lines *lines, 
     if (!place->is_taken && errno == ENOENT)
         return true;
 
+    /* The plain text of an encrypted multipart object has no known MD5. */
+    SCOPED_CLIENT_META shown = client_meta_of(&place->meta, line->version.md5);
+    uint64_t size = place->decrypts ? line->version.size : line_stored_size(&line->version);
+    const char *md5 = place->decrypts ? shown.md5 : line->version.md5;
+
     if (!place->is_taken)
         summary_fail(summary, lines, line, strerror(errno));
     else if (!S_ISREG(info.st_mode))
         summary_fail(summary, lines, line, "a directory, link or device has that name");
-    else if (has_content(place, &info, &line->version))
+    else if (has_content(place, &info, size, md5))
         summary_note(summary, RESULT_IDENTICAL, lines, line);
     else if (!source->options->overwrite)
-        summary_note(summary, RESULT_KEPT, lines, line);
+        summary_note(summary,
+                     place->decrypts && !*md5 && (uint64_t)info.st_size == size ? RESULT_UNCHECKED
+                                                                                : RESULT_KEPT,
+                     lines, line);
     else
         return true;
     return false;
@@ -165,6 +194,17 @@ static enum attempt restore_object(struct source *source, const struct key_lines
                                    struct place *place)
 {
     struct saved_file file = {source, lines, .line = lines->lines};
+    const struct version_entry *version = &file.line->version;
+    SCOPED_BUF headers = {};
+    (void)version_entry_headers(version, &headers); /* set_attributes() reports a failure. */
+    place->meta =
+        (struct meta){.stored_size = line_stored_size(version), .headers = buf_text(&headers)};
+    place->decrypts = meta_has_store_key(&place->meta);
+
+    if (*place->name && store_key_why_missing(&place->meta)) {
+        summary_fail(&source->summary, lines, file.line, NO_KEY);
+        return ATTEMPT_FAILED;
+    }
     if (*place->name && !examine_place(source, lines, place))
         return ATTEMPT_SKIPPED;
 
@@ -172,7 +212,7 @@ static enum attempt restore_object(struct source *source, const struct key_lines
     enum attempt attempt = *place->name ? saved_file_send(&file, write_file, place) : ATTEMPT_DONE;
     if (attempt == ATTEMPT_DONE)
         summary_note(&source->summary, RESULT_RESTORED, lines, file.line);
-    if (attempt == ATTEMPT_DONE && *place->name && file.line->version.encrypted_size)
+    if (attempt == ATTEMPT_DONE && *place->name && version->encrypted_size && !place->decrypts)
         summary_note(&source->summary, RESULT_ENCRYPTED, lines, file.line);
     return attempt;
 }
@@ -237,6 +277,7 @@ static bool count_objects(struct source *source, uint64_t *count)
             continue;
 
         ++*count;
+        needed_keys_add(&source->needed_keys, &lines);
         bytes += line_stored_size(&line->version);
         if (source->options->dry_run && !can_be_path(&lines))
             summary_fail(&source->summary, &lines, line, NO_PATH);
@@ -288,6 +329,13 @@ bool plain_tree_write(struct source *source)
     uint64_t count = 0;
     if (!count_objects(source, &count) || !state_rewind(&source->chosen.state))
         return false;
+
+    const char *obstacle = saved_ring_open(source, &source->needed_keys, NULL);
+    if (obstacle)
+        say("The objects that the store has encrypted will not be written. Their key cannot be "
+            "opened, because %s. Use --root-password-file.\n",
+            obstacle);
+
     if (options->dry_run) {
         bool is_complete = summary_end_dry_run(&source->summary);
         is_complete &= source_conclude(source);

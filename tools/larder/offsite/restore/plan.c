@@ -17,6 +17,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/buckets/buckets.h"
+#include "tools/larder/offsite/needed_keys.h"
 #include "tools/larder/offsite/restore/restore_rules.h"
 #include "tools/larder/offsite/restore/restore_settings.h"
 #include "tools/larder/offsite/restore/saved_file.h"
@@ -393,6 +394,7 @@ static bool survey_key(struct survey *survey, const struct key_lines *lines)
     if (is_inside && !store_cursor_check(cursor))
         return false;
 
+    needed_keys_add(&plan->source->needed_keys, lines);
     plan_key(plan, bucket, lines, cursor);
     return true;
 }

@@ -236,12 +236,12 @@ static bool refuse_if_unencrypted(struct plan *plan, struct restored_bucket *buc
     bucket->is_refused = bucket->course != COURSE_OPEN && plan->store->token.has_plain_disks &&
                          restore_needs_encrypted_disks(bucket->saved);
     if (bucket->is_refused)
-        output_error(
-            "cannot restore /%s/, because its settings promise encryption, but this store's disks "
-            "are not declared as encrypted. Encrypt them as in larder-encryption(7), and repeat "
-            "the restore with a new token, if you use one. To get only its current objects, "
-            "unencrypted, restore it alone with --without-settings",
-            bucket->name);
+        output_error("cannot restore /%s/, because its settings promise encryption, but this store "
+                     "can neither use its key nor declares its disks as encrypted. See "
+                     "larder-encryption(7), and repeat the restore with a new token, if you use "
+                     "one. To get only its current objects, "
+                     "restore it alone with --without-settings",
+                     bucket->name);
     plan->has_refused_bucket |= bucket->is_refused;
     return bucket->is_refused;
 }

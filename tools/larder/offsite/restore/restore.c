@@ -117,8 +117,7 @@ static bool conclude(struct restore *restore)
 {
     bool is_complete = source_conclude(&restore->source);
     if (restore->plan.has_refused_bucket)
-        output_error(
-            "the restore leaves out the buckets that need encrypted disks, as named above");
+        output_error("the restore leaves out the buckets that need encryption, as named above");
     return is_complete && !restore->plan.has_refused_bucket;
 }
 
@@ -151,6 +150,8 @@ static bool plan_own_part(struct restore *restore)
                                           .lacks_former_store = restore->source.lacks_former_store};
     if (!restore_store_plan(&restore->own, chosen))
         return false;
+
+    restore_store_plan_ring(&restore->own, &restore->source);
     return output_flush();
 }
 

@@ -7,11 +7,16 @@
 
 #include "common/access/accounts/account_text.h"
 #include "common/base/json.h"
+#include "common/protocol/key_ring_report.h"
+#include "common/store_key/key_ring.h"
 #include "tools/larder/api/accounts.h"
 #include "tools/larder/api/lineage.h"
 #include "tools/larder/offsite/chosen_state.h"
 #include "tools/larder/offsite/copy/night_rules.h"
+#include "tools/larder/offsite/needed_keys.h"
 #include "tools/larder/offsite/options.h"
+#include "tools/larder/offsite/restore/saved_ring.h"
+#include "tools/larder/offsite/restore/source.h"
 #include "tools/larder/offsite/saved_store.h"
 #include "tools/larder/offsite/store.h"
 #include "tools/larder/offsite/store_endpoint.h"
@@ -82,6 +87,8 @@ static const char *plan_return(struct restore_store *restore, const char *encryp
                                restore->settings.dir);
     if (obstacle)
         return obstacle;
+
+    saved_ring_add(restore->keys.content.key_ring);
 
     /* Several stores may have had the same root password. */
     const struct backup_content *content = &restore->keys.content;
@@ -176,10 +183,64 @@ bool restore_store_plan(struct restore_store *restore, struct chosen_state *chos
     return true;
 }
 
+/* --- The key ring --- */
+
+static struct json *call_key_ring(struct restore_store *restore, const struct buf *body)
+{
+    SCOPED_BUF why = {};
+    struct accounts_call call = {
+        .query = KEY_RING_QUERY, .body = body, .is_repeatable = true, .retries = true};
+    struct json *report = accounts_call(restore->admin, &call, &why);
+    if (!report)
+        output_error("%s", buf_text(&why));
+    return report;
+}
+
+/* Returns NULL, or why the store cannot get the keys that it lacks. */
+static const char *find_ring(struct restore_store *restore, struct source *source)
+{
+    /* The copied store itself normally has them, and a token cannot find out more. */
+    const struct chosen_state *chosen = &source->chosen;
+    const char *copied = chosen->state.lineage ? lineage_store(chosen->state.lineage) : "";
+    const char *obstacle = restore->admin ? NULL : connect_as_user(restore);
+    if (obstacle)
+        return strcmp(copied, chosen->present) ? obstacle : NULL;
+
+    SCOPED_JSON *report = call_key_ring(restore, NULL);
+    if (!report)
+        return "this store's own keys could not be read";
+    if (needed_keys_are_in(&source->needed_keys, key_ring_report_read(report).usable_ids))
+        return NULL;
+
+    if (restore->options->without_keys)
+        return "--without-keys leaves it out";
+    obstacle = saved_ring_open(source, &source->needed_keys, restore->settings.dir);
+    restore->merges_ring = !obstacle;
+    return obstacle;
+}
+
+void restore_store_plan_ring(struct restore_store *restore, struct source *source)
+{
+    const char *obstacle = source->needed_keys.len ? find_ring(restore, source) : NULL;
+    if (obstacle)
+        say("The objects that the copied store has encrypted will not return unless this store has "
+            "their key, which cannot be restored, because %s.\n",
+            obstacle);
+    else if (restore->merges_ring)
+        say("Add the keys of the copy's encrypted objects to this store.\n");
+}
+
 /* --- The changes --- */
 
 void restore_store_begin(struct restore_store *restore)
 {
+    if (restore->merges_ring) {
+        SCOPED_BUF plain = {};
+        key_ring_format(key_ring_of_process(), &plain);
+        json_free(
+            call_key_ring(restore, &plain)); /* Without the keys, their objects are refused. */
+    }
+
     if (restore->state == RETURN_PLANNED)
         restore->has_failed = !store_settings_apply(&restore->settings, STEP_BEFORE_BUCKETS);
 }

@@ -9,6 +9,7 @@
 #include "tools/larder/offsite/restore/store_settings.h"
 
 struct chosen_state;
+struct source;
 struct offsite_options;
 struct offsite_store;
 
@@ -28,6 +29,7 @@ struct restore_store {
     enum store_return state;
     const char *obstacle; /* Why the return is blocked. */
     bool has_failed;      /* A planned setting was not applied. */
+    bool merges_ring;     /* The store gets the keys of the copy's encrypted objects. */
 
     struct client *admin;
     struct buf dir; /* The text of `settings.dir`. */
@@ -38,7 +40,10 @@ struct restore_store {
 /* Prints this part of the plan, and may ask for the password. Returns false, after printing why, if
  * the copy cannot be read. */
 [[nodiscard]] bool restore_store_plan(struct restore_store *restore, struct chosen_state *chosen);
-/* Applies the settings that must precede the buckets. A failure does not stop the restore. */
+/* Continues the plan with the keys that the selected objects need. It may ask for the password. */
+void restore_store_plan_ring(struct restore_store *restore, struct source *source);
+/* Merges the key ring, and applies the settings that must precede the buckets. A failure does not
+ * stop the restore. */
 void restore_store_begin(struct restore_store *restore);
 /* Applies the other settings, and then imports the access keys. Call it once all buckets have their
  * policies. Returns false, after saying what to do, unless all that the user expects is back. */

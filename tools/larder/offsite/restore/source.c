@@ -111,6 +111,7 @@ void source_close(struct source *source)
     buf_free(&source->path);
     buf_free(&source->copy_of);
     buf_free(&source->corrupt);
+    buf_free(&source->needed_keys);
 }
 
 /* --- Selecting --- */

@@ -21,6 +21,7 @@ struct source {
     struct summary summary;
     uint64_t held_ms;        /* The time of a held state whose objects would stay lost, or 0. */
     bool lacks_former_store; /* Such a state is of another store than the one that is restored. */
+    struct buf needed_keys;  /* The plan finds those of the selected objects (needed_keys.h). */
 
     pthread_mutex_t lock; /* It protects `corrupt`. */
     struct buf corrupt;   /* A struct file_tag for each file that was found to be corrupt. */

@@ -36,9 +36,9 @@ static void add_version(struct store_cursor *cursor)
     const struct listed_object *listed = &cursor->next;
     struct stored_version *version = &cursor->versions[cursor->count++];
     version->marker = listed->marker;
-    version->size = listed->encrypted_size ? listed->encrypted_size : listed->size;
+    version->size = listed->stored_size;
     version->time_ms = listed->time_ms;
-    memcpy(version->md5, listed->md5, sizeof version->md5);
+    memcpy(version->md5, listed->stored_md5, sizeof version->md5);
 }
 
 void store_cursor_take(struct store_cursor *cursor, const struct key *key)

@@ -66,6 +66,8 @@ static void add_client_headers(const struct building *building)
             buf_addf(out, "%s: %s\n", name, value);
         else if (!strcmp(name, STORED_ENCRYPTED) && strcmp(value, LOST_LABEL) != 0)
             buf_addf(out, STORED_USER_PREFIX CIPHERTEXT_LABEL ": %s\n", value);
+        else if (!strcmp(name, STORED_CHECKSUM) && *value == '~')
+            buf_addf(out, STORED_USER_PREFIX CIPHERTEXT_DIGESTS ": %s\n", value);
     }
 }
 

@@ -249,6 +249,7 @@ static bool read_record(const struct json *json, struct membership *m)
 
     bool ok = revision >= 0 && revocations_read(&m->revoked, json) &&
               json_copy_text(json, "secrets_at", m->secrets_at, sizeof m->secrets_at) &&
+              json_copy_text(json, "exposed_secret", m->exposed_secret, sizeof m->exposed_secret) &&
               read_failover(json, m) && roster_read_id(json_member(json, "store"), m->store) &&
               roster_read_id(json_member(json, "machine"), m->machine) &&
               read_number(json, "replicas", 1, PLACEMENT_BEST_MAX, &m->replicas) &&
@@ -395,6 +396,8 @@ void membership_format(const struct membership *membership, const char *self, st
     add_shared(m, out);
     if (m->secrets_at[0])
         json_put_text(out, "secrets_at", m->secrets_at);
+    if (m->exposed_secret[0])
+        json_put_text(out, "exposed_secret", m->exposed_secret);
     add_flag(out, "secrets_have_token", m->secrets_have_token);
     revocations_format(&m->revoked, out);
 

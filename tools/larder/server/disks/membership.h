@@ -115,6 +115,8 @@ struct membership {
 
     char secrets_at[DISK_PATH_SIZE]; /* Where the secrets are, or "" for the data disks. */
     bool secrets_have_token;         /* That directory has had a token, so its loss shows. */
+    /* The fingerprint of the cluster secret that the data disks had when it moved, or "". */
+    char exposed_secret[FINGERPRINT_LENGTH + 1];
     struct revocations revoked;
 
     struct roster *roster; /* The newest roster that the machine has seen, or NULL. */

@@ -106,6 +106,7 @@ static void registration_propose(const struct failover *failover, struct roster 
     struct roster_machine self = {.s3_port = machine->options->s3_port,
                                   .console_port = machine->options->console_port,
                                   .release = LARDER_VERSION,
+                                  .secrets = ring_file_judge_secrets(machine),
                                   .stopped = next->mode == ROSTER_DISSOLVING && !has_master,
                                   .volumes = names.data};
     memcpy(self.id, members->machine, sizeof self.id);

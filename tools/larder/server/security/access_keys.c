@@ -84,6 +84,7 @@ void access_keys_add_options(const struct machine *machine, struct child *child)
     access_keys_find_previous_secret(machine, &previous);
     if (previous.len)
         child_add(child, "--previous-secret=%s", buf_text(&previous));
+    ring_file_add_options(machine, child);
 }
 
 /* --- The file --- */

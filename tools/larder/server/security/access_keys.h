@@ -36,7 +36,7 @@ struct access_keys {
 void access_keys_read_previous_secret(const struct machine *machine, struct buf *secret);
 /* Appends the path of that secret's file, if there is one. */
 void access_keys_find_previous_secret(const struct machine *machine, struct buf *path);
-/* Adds the master's options for access keys. */
+/* Adds the master's options for access keys and for the key ring. */
 void access_keys_add_options(const struct machine *machine, struct child *child);
 /* Sends the file's changes to the store, and the store's to the mirror. Call it every second or so.
  * If nothing has changed, it reads the file and makes one small request. */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/base/loop.h"
+#include "common/protocol/store_backup.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
@@ -19,7 +20,7 @@ bool copy_keeper_is_wanted(const struct copy_facts *facts)
 {
     if (!facts->has_secrets_dir)
         return false;
-    if (facts->has_copy || facts->is_left_alone)
+    if (facts->has_copy || facts->has_key_ring || facts->is_left_alone)
         return true;
     return !facts->can_join_again && facts->has_password_file &&
            (facts->is_moving || facts->has_new_root_key);
@@ -141,6 +142,15 @@ static bool update_disk(const struct machine *machine, const struct disk *disk,
 /* Gives each disk in use the content, and returns whether all of them have it. */
 static bool update_disks(const struct machine *machine, const struct buf *content)
 {
+    const char *password = buf_text(&machine->copy_keeper.root_password);
+    if (machine->ring_file.keys && store_backup_judge_password(password) != BACKUP_KEYS_ENCRYPTED) {
+        output_error("warning: the root password is too short to protect the key of the store's "
+                     "encrypted objects, so the data disks' copy of the secrets keeps the former "
+                     "password. Give the root access key at least %d characters",
+                     BACKUP_PASSWORD_MIN);
+        return false;
+    }
+
     struct update update = {.content = *content, .has_new_password = true};
     bool ok = true;
     for (size_t i = 0; i < machine->members->disk_count; i++) {
@@ -165,6 +175,7 @@ void copy_keeper_begin(struct machine *machine)
     const struct membership *members = machine->members;
     struct copy_keeper *keeper = &machine->copy_keeper;
     struct copy_facts facts = {.has_secrets_dir = has_secrets_dir(machine),
+                               .has_key_ring = machine->ring_file.keys != NULL,
                                .is_left_alone = is_left_alone(members),
                                .can_join_again = members->joined || machine->options->peers.count,
                                .has_password_file = machine->options->root_password_file != NULL,
@@ -199,6 +210,7 @@ void copy_keeper_refresh(struct machine *machine)
     struct copy_keeper *keeper = &machine->copy_keeper;
     keeper->is_on |= copy_keeper_is_wanted(
         &(struct copy_facts){.has_secrets_dir = has_secrets_dir(machine),
+                             .has_key_ring = machine->ring_file.keys != NULL,
                              .is_left_alone = is_left_alone(machine->members)});
 
     /* Until the store has accepted or refused the given password, that may be a revoked one. */

@@ -23,7 +23,8 @@ struct copy_keeper {
 /* What a start knows when it decides whether the machine keeps a copy. */
 struct copy_facts {
     bool has_secrets_dir;
-    bool has_copy;          /* One of the disks has a copy. */
+    bool has_copy;     /* One of the disks has a copy. */
+    bool has_key_ring; /* The store has encrypted objects, whose key any one disk must give back. */
     bool can_join_again;    /* The machine has joined, or has --machines. */
     bool is_left_alone;     /* It has joined, but is now the store's only machine. */
     bool has_password_file; /* `larder init` cannot restore a password that is in a variable. */
@@ -31,7 +32,8 @@ struct copy_facts {
     bool has_new_root_key;  /* The last start had no root access key, or had another. */
 };
 
-/* A copy begins with a change by the operator, or when the other machines are gone. */
+/* A copy begins with a change by the operator, with the key ring, or when the other machines are
+ * gone. */
 [[nodiscard]] bool copy_keeper_is_wanted(const struct copy_facts *facts);
 
 /* Writes the copy to each disk that lacks the present cluster secret. Call it when the secrets are

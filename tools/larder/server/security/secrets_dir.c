@@ -409,6 +409,22 @@ static void drop_copies(const struct membership *members)
     }
 }
 
+/* Notes in the record that the disks' free space keeps the secrets that are about to leave them. */
+static void note_exposure(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    bool has_token = false;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        has_token |= directories_uses(disk) && (files_exist(disk, "security/token") ||
+                                                files_exist(disk, "security-copy/token"));
+    }
+
+    /* The secret is valid, so it has a fingerprint. */
+    if (has_token)
+        (void)revocations_fingerprint(&machine->token.secret, members->exposed_secret);
+}
+
 /* Every start clears the disks, because one may have been missing when the secrets moved. */
 void secrets_dir_finish(struct machine *machine)
 {
@@ -427,6 +443,8 @@ void secrets_dir_finish(struct machine *machine)
         return;
     }
 
+    if (is_on && !was_on)
+        note_exposure(machine);
     memcpy(members->secrets_at, machine->secrets.path, sizeof members->secrets_at);
     members->secrets_have_token = has_token;
     if (!directories_save(machine))

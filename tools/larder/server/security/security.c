@@ -646,6 +646,8 @@ static bool prepare_files(struct machine *machine, const struct token *last, boo
             return false;
         if (!access_keys_keep_secret(machine, &last->secret))
             return false;
+        if (!ring_file_prepare(machine, &last->secret))
+            return false;
         if (!replacement_apply(machine, last))
             return false;
         if (!prepare_credentials(machine, is_first))
@@ -727,6 +729,7 @@ void security_free(struct machine *machine)
     buf_free(&machine->token_text);
     access_keys_free(&machine->access_keys);
     copy_keeper_free(&machine->copy_keeper);
+    ring_file_free(&machine->ring_file);
     for (size_t i = 0; i < SECURITY_FILES; i++)
         buf_free(&machine->copied[i]);
 }

@@ -48,8 +48,8 @@ static const struct setting_spec rows[] = {
     {"forget", OPTION_LIST, "DIR", "remove this disk from the store permanently", MEMBER(forget),
      .scope = SCOPE_ACTION},
     {"allow-loss", OPTION_FLAG, NULL,
-     "with --forget, give up a working disk even if objects are lost with it", MEMBER(allow_loss),
-     .scope = SCOPE_ACTION},
+     "go on even if objects are lost with a disk of --forget, or with a former cluster secret",
+     MEMBER(allow_loss), .scope = SCOPE_ACTION},
     {"state-file", OPTION_TEXT, "FILE",
      HELP("record in FILE that a store exists, and create no new store while FILE exists", "none"),
      MEMBER(state_file)},
@@ -367,7 +367,8 @@ static const char *find_later_harm(const char *name, const char *value)
     if (strcmp(name, "replace") == 0 && *value)
         return "take the mount point of an unmounted disk for a new disk";
     if (strcmp(name, "allow-loss") == 0 && strcmp(value, "true") == 0)
-        return "give up a disk that has the last replicas of objects";
+        return "give up a disk that has the last replicas of objects, or the key of encrypted "
+               "objects";
     return NULL;
 }
 

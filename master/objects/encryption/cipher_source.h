@@ -13,12 +13,14 @@ struct encryption_spec {
     const struct client_key *key;
     const struct key *name;
     const unsigned char *id;
-    unsigned part;     /* The part's number, or 0. */
-    const char *md5;   /* The MD5 that the plain text must have, or "". */
+    unsigned part;   /* The part's number, or 0. */
+    const char *md5; /* The MD5 that the plain text must have, or "". */
+    char
+        *computed_md5; /* Unless it is NULL, this gets the plain text's MD5 before the sink ends. */
     uint64_t *arrived; /* This counts the bytes of plain text. */
 };
 
-/* Returns NULL if the MD5 must be checked, but OpenSSL lacks that algorithm. */
+/* Returns NULL if the MD5 is needed, but OpenSSL lacks that algorithm. */
 [[nodiscard]] struct http_source *cipher_source_encrypting(const struct encryption_spec *spec);
 /* The offset and the length refer to the plain text. The caller must have verified the
  * label. The sink gets only authentic bytes, and ends with ST_ALTERED at the first frame that is

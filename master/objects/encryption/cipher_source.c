@@ -4,7 +4,7 @@
  * Both directions collect one frame, transform it in place, and pass it on. The last frame of an
  * upload is sealed only after its source has confirmed the bytes.
  */
-#include "master/objects/cipher_source.h"
+#include "master/objects/encryption/cipher_source.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -33,8 +33,8 @@ struct cipher {
     enum status st;
     unsigned part; /* This and `arrived` come from struct encryption_spec. */
     uint64_t *arrived;
-    struct md5 *md5; /* That of the plain text, if the client has sent one. */
-    char expected_md5[MD5_HEX + 1];
+    struct md5 *md5; /* That of the plain text, if it is expected or wanted. */
+    char expected_md5[MD5_HEX + 1], *computed_md5;
     uint64_t skip, remaining; /* How much plain text to drop, and then to deliver. */
     size_t collected;         /* How much of the next frame has arrived. */
     size_t sent, ready;       /* The sink has yet to accept the bytes of `frame` between these. */
@@ -187,7 +187,12 @@ static enum status verify_md5(struct cipher *cipher)
     enum status st = md5_finish_hex(cipher->md5, md5);
     if (st)
         return st;
-    return strcmp(md5, cipher->expected_md5) != 0 ? ST_DIGEST : ST_OK;
+    if (*cipher->expected_md5 && strcmp(md5, cipher->expected_md5) != 0)
+        return ST_DIGEST;
+
+    if (cipher->computed_md5)
+        memcpy(cipher->computed_md5, md5, sizeof md5);
+    return ST_OK;
 }
 
 static void finish(struct cipher *cipher, enum status st)
@@ -275,7 +280,8 @@ struct http_source *cipher_source_encrypting(const struct encryption_spec *spec)
     cipher->arrived = spec->arrived;
     cipher->frames = frames_new(spec->key, spec->name, spec->id);
     memcpy(cipher->expected_md5, spec->md5, strlen(spec->md5));
-    if (*spec->md5) {
+    cipher->computed_md5 = spec->computed_md5;
+    if (*spec->md5 || spec->computed_md5) {
         cipher->md5 = md5_new();
         if (!cipher->md5) {
             cipher_source_free(&cipher->source);

@@ -1,0 +1,312 @@
+/* Keeps the key ring on the data disks, and refuses what would lose or expose its keys. */
+#include "tools/larder/server/security/ring_file.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/access/accounts/account_table.h"
+#include "common/access/secret.h"
+#include "common/access/secret_cipher.h"
+#include "common/base/alloc.h"
+#include "common/base/json.h"
+#include "common/base/loop.h"
+#include "common/protocol/key_ring_report.h"
+#include "common/protocol/routes.h"
+#include "common/protocol/store_backup.h"
+#include "common/store_key/key_ring.h"
+#include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/network/addresses.h"
+#include "tools/larder/server/network/master_client.h"
+#include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/security/secrets_copy.h"
+#include "tools/larder/terminal/output.h"
+
+#define ROUTE_KEY_RING ROUTE_ACCOUNTS "?" KEY_RING_QUERY
+#define SEE_MANUAL     "see larder-encryption(7)"
+
+enum { RETRY_MS = 60 * 1000 };
+
+/* Returns a disk in use that has the file, or NULL. */
+static const struct disk *find_file(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (directories_uses(&members->disks[i]) && files_exist(&members->disks[i], RING_FILE))
+            return &members->disks[i];
+    return NULL;
+}
+
+/* Adds the key of the cluster secret in `content`, and the wrapped keys that this secret opens.
+ * Returns the number of the latter. */
+static size_t open_with(struct key_ring *ring, const char *wrapped, const struct buf *content)
+{
+    struct cluster_secret secret;
+    if (!secret_from_content(&secret, content))
+        return 0;
+
+    (void)key_ring_add_secret(ring, &secret);
+    return key_ring_unwrap(ring, wrapped, &secret);
+}
+
+/* Does the same with the secrets in a COPY_FILE. Returns whether the password opens that. */
+static bool open_with_password(struct key_ring *ring, const char *wrapped, const struct buf *file,
+                               const char *password)
+{
+    SCOPED_BUF content = {};
+    struct secrets_copy copy = {};
+    bool is_open =
+        secrets_copy_decrypt(file, password, &content) && secrets_copy_parse(&copy, &content);
+    if (is_open) {
+        (void)open_with(ring, wrapped, &copy.token.secret);
+        (void)open_with(ring, wrapped, &copy.previous_secret);
+    }
+
+    secrets_copy_free(&copy);
+    return is_open;
+}
+
+/* --- Refusals --- */
+
+/* A machine that has never had a secrets directory can have a ring only from a restore. */
+bool ring_file_check(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const struct root_key *root = &machine->root_key;
+    if (!members->secrets_at[0] || !find_file(members))
+        return true;
+
+    if (!members->settings[SETTING_SECRETS_DIR][0]) {
+        output_error("cannot drop --secrets-dir, because the data disks would then reveal the key "
+                     "of the store's encrypted objects; " SEE_MANUAL);
+        return false;
+    }
+    if (root->name &&
+        store_backup_judge_password(buf_text(&root->secret)) != BACKUP_KEYS_ENCRYPTED) {
+        output_error(
+            "%s needs at least %d characters, because the root password protects the key "
+            "of the store's encrypted objects. Put the present password there, or a longer "
+            "one",
+            root->secret_origin, BACKUP_PASSWORD_MIN);
+        return false;
+    }
+    return true;
+}
+
+bool ring_file_check_join(struct machine *machine)
+{
+    if (machine->members->settings[SETTING_SECRETS_DIR][0])
+        return true;
+
+    SCOPED_JSON *json = master_client_get(machine, ROUTE_KEY_RING);
+    if (!key_ring_report_read(json).is_in_use)
+        return true;
+
+    output_error("cannot join the store, because this machine's data disks would reveal the key of "
+                 "its encrypted objects. Add '--secrets-dir DIR' with a directory on the system "
+                 "disk, or use 'larder join'");
+    return false;
+}
+
+/* Only a secret that follows a leak makes the store demand new secret keys too. */
+static bool is_exposed(const struct machine *machine)
+{
+    const char *exposed = machine->members->exposed_secret;
+    const struct buf *secret = &machine->token.secret;
+    char present[FINGERPRINT_LENGTH + 1];
+    return *exposed && (revocations_find_request(secret) != CA_REPLACED ||
+                        !revocations_fingerprint(secret, present) || !strcmp(present, exposed));
+}
+
+enum roster_secrets ring_file_judge_secrets(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    if (!members->secrets_at[0])
+        return SECRETS_ON_DISKS;
+    if (is_exposed(machine))
+        return SECRETS_EXPOSED;
+
+    bool can_join_again = members->joined || machine->options->peers.count;
+    return machine->copy_keeper.is_on || can_join_again ? SECRETS_APART : SECRETS_WITHOUT_COPY;
+}
+
+/* --- The disks --- */
+
+static bool write_disks(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    bool ok = true;
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (directories_uses(&members->disks[i]) &&
+            !files_write(&members->disks[i], RING_FILE, &machine->ring_file.wrapped, FILE_PRIVATE))
+            ok = false;
+
+    machine->ring_file.retry_ms = ok ? 0 : loop_now_ms() + RETRY_MS;
+    return ok;
+}
+
+/* Makes `wrapped` the union of the machine's keys and `lines`, with the present cluster secret. */
+static bool wrap(struct machine *machine, const struct buf *lines)
+{
+    struct ring_file *file = &machine->ring_file;
+    struct cluster_secret secret;
+    SCOPED_BUF wrapped = {};
+    if (!secret_from_content(&secret, &machine->token.secret) ||
+        !key_ring_wrap(file->keys, buf_text(lines), &secret, &wrapped))
+        return false;
+
+    buf_assign(&file->wrapped, &wrapped);
+    return true;
+}
+
+/* A start with lost secrets and a new cluster secret is about to replace the disks' COPY_FILE. */
+static void rescue_keys(const struct machine *machine, const struct buf *lines)
+{
+    const struct membership *members = machine->members;
+    const struct root_key *root = &machine->root_key;
+    for (size_t i = 0; root->name && i < members->disk_count; i++) {
+        SCOPED_BUF file = {};
+        if (secrets_copy_read(&members->disks[i], COPY_FILE, &file) &&
+            open_with_password(machine->ring_file.keys, lines->data, &file,
+                               buf_text(&root->secret)))
+            return;
+    }
+}
+
+/* Another machine may have the keys. After --allow-loss, the file has a key that the present secret
+ * opens, so later starts need no option. */
+static bool may_do_without(const struct machine *machine, const struct buf *lines)
+{
+    char id[STORE_KEY_ID_TEXT];
+    if (machine->options->allow_loss || addresses_has_other_volumes(machine->members) ||
+        !key_ring_find_missing(machine->ring_file.keys, buf_text(lines), id))
+        return true;
+
+    output_error(
+        "the store's encrypted objects need the key %s, which only a former cluster secret "
+        "opens. Restore the secrets with the root password, or give that secret with "
+        "--previous-secret FILE. To go on without those objects, start once with "
+        "--allow-loss; " SEE_MANUAL ", 'A key is missing'",
+        id);
+    return false;
+}
+
+bool ring_file_prepare(struct machine *machine, const struct buf *last_secret)
+{
+    const struct membership *members = machine->members;
+    SCOPED_BUF lines = {}, previous = {};
+    for (size_t i = 0; i < members->disk_count; i++) {
+        SCOPED_BUF text = {};
+        if (directories_uses(&members->disks[i]) &&
+            files_read(&members->disks[i], RING_FILE, &text))
+            buf_addf(&lines, "%s\n", buf_text(&text));
+    }
+    if (!lines.len)
+        return true;
+
+    struct key_ring *keys = machine->ring_file.keys = xcalloc(1, sizeof *keys);
+    machine->ring_file.was_found = true;
+    access_keys_read_previous_secret(machine, &previous);
+    size_t opened = open_with(keys, lines.data, &machine->token.secret);
+    opened += open_with(keys, lines.data, last_secret);
+    opened += open_with(keys, lines.data, &previous);
+    if (!opened)
+        rescue_keys(machine, &lines);
+    if (!opened && !may_do_without(machine, &lines))
+        return false;
+
+    /* A full disk must not keep the store from starting. The master has the previous secret too. */
+    if (wrap(machine, &lines))
+        (void)write_disks(machine);
+    return true;
+}
+
+/* A ring that appears later is in the index already, and a new option would restart the master. */
+void ring_file_add_options(const struct machine *machine, struct child *child)
+{
+    const struct disk *disk = machine->ring_file.was_found ? find_file(machine->members) : NULL;
+    if (disk)
+        child_add(child, "--key-ring=%s/" RING_FILE, disk->path);
+}
+
+/* --- The store --- */
+
+static void take_keys(struct machine *machine, const char *stored)
+{
+    struct ring_file *file = &machine->ring_file;
+    if (!file->keys)
+        file->keys = xcalloc(1, sizeof *file->keys);
+
+    SCOPED_BUF lines = {}, before = {};
+    buf_assign(&before, &file->wrapped);
+    buf_addf(&lines, "%s%s", buf_text(&before), stored);
+    (void)open_with(file->keys, stored, &machine->token.secret);
+
+    bool has_changed = wrap(machine, &lines) && !buf_equal(&file->wrapped, &before);
+    if (has_changed || (file->retry_ms && loop_now_ms() >= file->retry_ms))
+        (void)write_disks(machine);
+}
+
+/* Returns whether the machine has a key that the cluster secret does not open in the store's ring.
+ */
+static bool store_lacks_key(const struct machine *machine, const char *stored)
+{
+    SCOPED_BUF merged = {};
+    return key_ring_wrap(machine->ring_file.keys, stored, secret_of_process(), &merged) &&
+           strcmp(buf_text(&merged), stored) != 0;
+}
+
+/* A failure needs no message. The store then accepts no writes, and the next check tries again. */
+static void give_keys(struct machine *machine)
+{
+    SCOPED_BUF plain = {}, body = {};
+    key_ring_format(machine->ring_file.keys, &plain);
+    if (secret_encrypt(&body, ACCOUNTS_REQUEST, &plain))
+        (void)master_client_post(machine, ROUTE_KEY_RING "&sealed", body.data);
+}
+
+void ring_file_sync(struct machine *machine)
+{
+    SCOPED_JSON *json =
+        machine->members->secured ? master_client_get(machine, ROUTE_KEY_RING) : NULL;
+    const char *stored = key_ring_report_read(json).wrapped;
+    if (!json || (!*stored && !machine->ring_file.keys))
+        return;
+
+    take_keys(machine, stored);
+    if (store_lacks_key(machine, stored))
+        give_keys(machine);
+}
+
+void ring_file_free(struct ring_file *file)
+{
+    free(file->keys);
+    buf_free(&file->wrapped);
+}
+
+/* --- Without a store --- */
+
+bool ring_file_open_directory(const char *dir, const char *password, struct key_ring *ring)
+{
+    struct disk disk = {.fd = -1};
+    SCOPED_BUF file = {}, path = {}, wrapped = {};
+    (void)snprintf(disk.path, sizeof disk.path, "%s", dir);
+    if (!secrets_copy_read(&disk, COPY_FILE, &file)) {
+        output_error("cannot read %s/" COPY_FILE ". Name a directory that 'larder init' or 'larder "
+                     "join' was given, and run the command as root",
+                     dir);
+        return false;
+    }
+
+    /* The cluster secret's own key needs no file. */
+    buf_addf(&path, "%s/" RING_FILE, dir);
+    (void)durable_read(AT_FDCWD, path.data, &wrapped);
+    if (open_with_password(ring, buf_text(&wrapped), &file, password))
+        return true;
+
+    output_error("the password does not open %s/" COPY_FILE ". Give the root password that the "
+                 "store had when it last used that disk",
+                 dir);
+    return false;
+}
