@@ -15,8 +15,10 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
+#include "common/format/xml.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/suite.h"
+#include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/watch_stream.h"
@@ -128,6 +130,17 @@ FAKE(enum status, client_send, struct client *, const struct http_call_spec *, c
     const char *epoch = strstr(path, "&epoch=");
     world.asked_epoch = epoch ? strtoul(epoch + strlen("&epoch="), NULL, 16) : 0;
     world.status = has("lineage-fails") || (epoch && has("epoch-fails")) ? 503 : 200;
+    return ST_OK;
+}
+
+FAKE(enum status, bucket_route_get, struct client *, const char *, const char *, struct xml **root)
+{
+    static const char document[] = "<ServerSideEncryptionConfiguration><Rule>"
+                                   "<ApplyServerSideEncryptionByDefault/>"
+                                   "</Rule></ServerSideEncryptionConfiguration>";
+    *root = NULL;
+    if (has("default-encryption"))
+        (void)xml_parse(root, document, strlen(document));
     return ST_OK;
 }
 

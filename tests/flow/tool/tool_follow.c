@@ -341,6 +341,9 @@ static const struct story options[] = {
                  "-target-list-fails --allow-deletions=1 synced:b1c1"},
     {"a corrupt history may have spent the number",
      COPIED_ONCE "corrupt-history delete:a --allow-deletions=1 held:a1b1c1"},
+    {"default encryption", "+default-encryption put:a1 refused: --allow-unencrypted synced:a1"},
+    {"default encryption begins under the service",
+     SERVICE_RUNNING "+default-encryption put:a2 refused:a1b1c1"},
     {"both sides are empty", "synced:"},
     {"an empty store", COPIED_ONCE "delete:abc refused:a1b1c1 "
                                    "advises:3 --allow-empty synced:"},

@@ -23,6 +23,8 @@ int follow_run(int argc, char **argv)
          "none)"},
         {"allow-empty", 0, OPTION_FLAG, &given.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, remove all objects from TARGET"},
+        {"allow-unencrypted", 0, OPTION_FLAG, &given.allow_unencrypted, 0, 0, NULL, NULL,
+         "copy buckets with default encryption too, although TARGET gets their plain text"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &given.allow_deletions, 0, 0, NULL, "N",
          "after SOURCE was replaced or restored, remove up to N objects from TARGET, and overwrite "
          "all that differ; this applies only once (default: 0, which only adds objects)"},
@@ -38,7 +40,7 @@ int follow_run(int argc, char **argv)
         "Files that a comparison finds only in TARGET move into its folder @larder/removed, and\n"
         "are deleted after 30 days.\n"
         "For a backup with earlier states, use 'larder offsite'; see larder-offsite(7).\n"
-        "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or an empty SOURCE.\n"
+        "Exit status: 0 stopped by a signal, 1 failure, 2 usage error or a refused SOURCE.\n"
         "With --once, 0 means that the copy is complete, and withheld changes are a failure.\n\n"
         "Examples:\n"
         "  # Keep a copy of all buckets in the rclone remote 'vault:'.\n"

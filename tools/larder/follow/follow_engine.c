@@ -98,7 +98,7 @@ struct news {
 
 struct follower {
     char *master, *stamp; /* The options. */
-    bool once;
+    bool once, allow_unencrypted;
     struct rclone_remotes remotes;
     struct buf prefix; /* The prefix of the source's keys, which ends with '/'. */
 
@@ -317,6 +317,15 @@ static size_t find_last_events(const struct news *news, const char **events)
     return count;
 }
 
+/* Returns whether TARGET may have the plain text of the source's objects with these names. */
+static bool may_copy(const struct follower *follower, const struct buf *names)
+{
+    SCOPED_BUF bucket = {};
+    return follower->allow_unencrypted ||
+           (source_find_encrypting(follower->master, &follower->prefix, names, &bucket) &&
+            !bucket.len);
+}
+
 /* Applies the events to the target, and requests a comparison if that fails or is not allowed.
  * `is_withheld` says that their keys are withheld. Deletions come first, because in a file system a
  * file and a directory cannot share a name. */
@@ -332,7 +341,7 @@ static void apply_batch(struct follower *follower, const char *const *events, si
     for (unsigned tries = 0; tries < BATCH_TRIES && !((has_deleted || only_adds) && has_copied);
          tries++) {
         interrupt_sleep(tries ? (unsigned)RETRY_MS << (tries - 1) : 0);
-        if (!update_history(follower))
+        if (!update_history(follower) || !may_copy(follower, &written))
             continue;
 
         /*
@@ -816,6 +825,18 @@ static enum comparison run_comparison(struct follower *follower, struct extras *
     if (use == RCLONE_TARGET_IS_UNREADABLE || !examine_source(follower, extras, survey))
         return COMPARISON_FAILED;
 
+    SCOPED_BUF bucket = {};
+    if (!follower->allow_unencrypted &&
+        !source_find_encrypting(follower->master, &follower->prefix, &survey->samples, &bucket))
+        return COMPARISON_FAILED;
+    if (bucket.len) {
+        output_error(
+            "the bucket %s has default encryption, but TARGET would get its plain text. Use "
+            "'larder offsite', which keeps it encrypted, or add --allow-unencrypted",
+            bucket.data);
+        return COMPARISON_REFUSED;
+    }
+
     enum comparison result = make_equal(follower, extras, survey);
     if (result == COMPARISON_FAILED && follower->remotes.is_local && survey->clash.len)
         explain_clash(&survey->clash);
@@ -837,6 +858,7 @@ static enum comparison compare(struct follower *follower)
                                    .claims = &follower->claims};
     enum comparison result = run_comparison(follower, &extras, &survey);
     buf_free(survey.encrypted);
+    buf_free(&survey.samples);
     extras_free(&extras);
     free_backlog(&backlog);
 
@@ -1111,6 +1133,7 @@ int follow_engine_run(const struct follow_options *options, const char *source, 
     struct follower follower = {.master = options->master,
                                 .stamp = options->stamp,
                                 .once = options->once,
+                                .allow_unencrypted = options->allow_unencrypted,
                                 .lock = PTHREAD_MUTEX_INITIALIZER,
                                 .is_starting = true,
                                 .history.allow_empty = options->allow_empty,

@@ -4,7 +4,7 @@
 /* The options of `larder follow`. */
 struct follow_options {
     char *master, *stamp; /* Either may be NULL. */
-    bool once, allow_empty;
+    bool once, allow_empty, allow_unencrypted;
     unsigned allow_deletions;
 };
 

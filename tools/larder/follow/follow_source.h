@@ -32,10 +32,16 @@ struct source_survey {
     struct name_claims *claims; /* The caller sets this. The survey replaces its claims. */
     struct buf *encrypted; /* The caller sets this. It gets encrypted objects' names, as lines. */
     bool has_encoded_encrypted; /* Some are left out, because rclone spells them differently. */
-    struct key clash; /* The first object that has the name of a folder, if `len` is not 0. */
+    struct buf samples; /* The name of one object in each bucket, as lines. The caller frees it. */
+    struct key clash;   /* The first object that has the name of a folder, if `len` is not 0. */
 };
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and
  * returns false on failure, or if the master's index may lack keys, as it does after a restore. */
 [[nodiscard]] bool source_survey(const char *masters, const struct buf *prefix,
                                  const struct extras *listed, struct source_survey *survey);
+
+/* Examines the buckets of the objects in `names`, which are sorted lines, and sets `bucket` to the
+ * first that has default encryption. Prints an error and returns false on failure. */
+[[nodiscard]] bool source_find_encrypting(const char *masters, const struct buf *prefix,
+                                          const struct buf *names, struct buf *bucket);
