@@ -42,6 +42,12 @@ describe_users | diff - ~/users
 says 200 status_of -u owner:$(cat {PASSWORD}) {OBJECT}
 says 200 status_of -u app:$(secret_key_of app) {OBJECT}
 """
+# After this, the root password also protects the store's key.
+ENCRYPT = """
+larder bucket safe --create --encrypt
+echo 'the plain text of an encrypted object' | larder put safe/object -
+"""
+DECRYPTS = "says 'the plain text of an encrypted object' larder get safe/object -"
 
 
 class Reopen(SecretsTest):
@@ -64,7 +70,7 @@ class Reopen(SecretsTest):
     def test_the_root_password_restores_everything_and_no_data_disk_has_a_secret(self):
         self.run_isolated(
             self.used_store(),
-            on("store1", "cp -r $SECURITY $TOP/secrets"),
+            on("store1", f"{ENCRYPT}\ncp -r $SECURITY $TOP/secrets"),
             on("store1", REINSTALL),
             on("store1", f"""
                 refuses 'no password was given' {INIT} </dev/null
@@ -84,6 +90,7 @@ class Reopen(SecretsTest):
                 cmp $CA ~/ca.pem
                 cmp {PASSWORD} ~/recorded
                 says 200 status_of -u app:$(cat ~/app) {OBJECT}
+                {DECRYPTS}
                 cmp /mnt/disk[12]/larder/secrets.enc"""),
 
             # If only the secrets directory is lost, the command finds the password in its file.
@@ -96,7 +103,8 @@ class Reopen(SecretsTest):
                 {STORE_IS_COMPLETE}
                 systemctl stop larder-server"""))
 
-        secrets = [*MARKERS.items(), *secrets_in(self.home / "secrets").items()]
+        secrets = [*MARKERS.items(), *secrets_in(self.home / "secrets").items(),
+                   ("an encrypted object", b"plain text of an encrypted")]
         images = list(self.home.glob("store1-disk*.img"))
         self.assertEqual(len(images), 2)
         self.assertEqual(search(images, secrets), set())
@@ -140,6 +148,7 @@ class Reopen(SecretsTest):
         self.run_isolated(
             self.used_store(),
             on("store1", f"""
+                {ENCRYPT}
                 cp -a /etc/larder ~/old-etc
                 cp -a /mnt/disk2/larder/secrets.enc ~/old-copy
                 says 'Record the new root password.*'{DONE} {REPLACE} new-keys
@@ -157,6 +166,7 @@ class Reopen(SecretsTest):
                 {REOPEN}
                 {STORE_IS_COMPLETE}
                 cmp $CA ~/ca.pem
+                {DECRYPTS}
                 says 200 status_of -u app:$(secret_key_of app new-keys) {OBJECT}
                 says 403 status_of -u owner:$(cat ~/leaked) {OBJECT}"""))
 
@@ -228,6 +238,19 @@ class Reopen(SecretsTest):
                 rm -r /var/lib/larder/secrets {PASSWORD}
                 refuses {WRONG_PASSWORD} {INIT} <~/former
                 {REOPEN}"""))
+
+    def test_every_machine_of_a_store_that_encrypts_has_a_copy(self):
+        self.run_isolated(
+            self.used_store(),
+            self.new_machine("store2", disks=2),
+            on("store2", "ssh store1 larder token | larder join /mnt/disk{1,2}/larder"),
+            on("store1", ENCRYPT),
+            on("store2", f"""
+                ssh store1 cat recorded >~/recorded
+                await 'test -e /mnt/disk2/larder/secrets.enc -a -e /mnt/disk2/larder/key-ring'
+                {REINSTALL}
+                {REOPEN}
+                {DECRYPTS}"""))
 
     def test_a_machine_that_has_joined_gets_a_copy_when_it_is_left_alone(self):
         self.run_isolated(

@@ -14,8 +14,9 @@ import zlib
 from ciphertexts import CiphertextTest
 from client_keys import KEY, OTHER_KEY, sse_c_headers
 from coding import content
-from depositing import BODY, DepositTest, SecretMasters
+from depositing import BODY, SECRET, DepositTest, SecretMasters
 from s3 import b64
+from store_keys import AES256, STORE_KEY_OPTIONS, key_of
 
 
 def digests(value):
@@ -45,12 +46,17 @@ def digest_headers(value, algorithm):
             "x-amz-checksum-" + algorithm: b64(sums[algorithm])}
 
 
+def key_in(encryption):
+    """Returns the headers that each later request for the object needs."""
+    return {} if encryption == AES256 else encryption
+
+
 def kinds_found(secrets, data):
     return {kind for kind, secret in secrets if any(spelling in data for spelling in spellings(secret))}
 
 
 class Leaks(CiphertextTest, DepositTest):
-    # In these methods, `encryption` has the SSE-C headers, and is empty for a plain object.
+    # In these methods, `encryption` has the headers that ask for it, and is empty for a plain object.
 
     def send_wrong_body(self, path, value, encryption, **query):
         """Sends other bytes with the MD5 of `value`, because a refused request must leave no trace either."""
@@ -58,9 +64,12 @@ class Leaks(CiphertextTest, DepositTest):
         self.assert_s3_error(self.s3.put(path, value[::-1], headers, **query), 400, "BadDigest")
 
     def read_and_copy(self, path, value, algorithm, encryption):
-        response = self.ok(self.s3.get(path, {**encryption, "x-amz-checksum-mode": "ENABLED"}))
+        response = self.ok(self.s3.get(path, {**key_in(encryption), "x-amz-checksum-mode": "ENABLED"}))
         self.assert_same_bytes(response.body, value)
-        if encryption:
+        if encryption == AES256:
+            headers = {**AES256, "x-amz-checksum-algorithm": algorithm.upper()}
+            self.ok(self.s3.copy(path, path + "-copy", headers))
+        elif encryption:
             self.expect(self.s3.get(path, sse_c_headers(OTHER_KEY)), 403)
             headers = {**sse_c_headers(source=True), **sse_c_headers(OTHER_KEY),
                        "x-amz-checksum-algorithm": algorithm.upper()}
@@ -89,15 +98,15 @@ class Leaks(CiphertextTest, DepositTest):
         headers = {**encryption, "x-amz-checksum-algorithm": algorithm.upper()}
         upload = self.begin_multipart(path, fields=headers)
 
-        headers = {**encryption, **digest_headers(value, algorithm)}
+        headers = {**key_in(encryption), **digest_headers(value, algorithm)}
         part = self.ok(self.s3.put(path, value, headers, uploadId=upload, partNumber=1))
-        self.send_wrong_body(path, value, encryption, uploadId=upload, partNumber=1)
+        self.send_wrong_body(path, value, key_in(encryption), uploadId=upload, partNumber=1)
 
         if completes:
             element = "Checksum" + algorithm.upper()
             checksum = f"<{element}>{b64(digests(value)[algorithm])}</{element}>"
             parts = {1: f"<ETag>{part.headers['etag']}</ETag>{checksum}"}
-            self.complete_multipart(path, upload, parts, encryption)
+            self.complete_multipart(path, upload, parts, key_in(encryption))
             self.read_and_copy(path, value, algorithm, encryption)
         return secrets_of(value, algorithm)
 
@@ -120,7 +129,8 @@ class Leaks(CiphertextTest, DepositTest):
 
     def test_nothing_is_found_except_of_a_plain_control(self):
         logs = self.enterContext(tempfile.TemporaryDirectory())
-        cluster = SecretMasters(master_options=["--client-keys", "--log-level=debug", "--access-log=all"],
+        cluster = SecretMasters(master_options=["--client-keys", "--log-level=debug", "--access-log=all",
+                                                *STORE_KEY_OPTIONS],
                                 volume_options=["--log-level=debug"], volumes=1, subvolumes=1, start=False)
         self.addCleanup(cluster.close)
         for master in cluster.masters:
@@ -132,7 +142,8 @@ class Leaks(CiphertextTest, DepositTest):
 
         control = self.upload_in_every_way(self.bucket + "/plain", encryption={})
         secrets = self.upload_in_every_way(self.bucket + "/secret", encryption=sse_c_headers())
-        for key in KEY, OTHER_KEY:
+        secrets += self.upload_in_every_way(self.bucket + "/stores", encryption=AES256)
+        for key in KEY, OTHER_KEY, key_of(SECRET):
             secrets += [("key", key), ("key", digests(key)["md5"])]
         cluster.settle()
         self.backup(cluster)

@@ -229,6 +229,37 @@ class PendingMd5(Journey):
         self.assert_healthy(store)
 
 
+class WithTheStoresKey(Journey):
+    """test_store_key.py has the paths that lead to another store."""
+
+    STORE = paths.EncryptingStore
+
+    def travel(self, *path_names):
+        store = super().travel(*path_names)
+        for label, facts in store.observe().items():
+            if label.startswith("plain") and "get: body" in facts:
+                self.assertEqual(facts["get: x-amz-server-side-encryption"], "AES256", label)
+        return store
+
+    def test_replicas_survive_repairs_restores_and_moves(self):
+        self.assert_healthy(self.travel("restore_early_backup", "repair", "restore", "move_and_rebuild"))
+
+    def test_fragments_survive_a_rebuild_and_a_conversion_back(self):
+        self.assert_healthy(self.travel("encode", "move_and_rebuild", "decode"))
+
+    def test_objects_survive_moves_between_shards(self):
+        self.travel("shard_joins", "copy_object", "first_shard_leaves")
+
+    def test_objects_return_from_old_disks(self):
+        self.assert_healthy(self.travel("recover", "recover_unknown", "rebuild"))
+
+    def test_objects_survive_copies_and_a_rename_in_the_console(self):
+        self.travel("cp", "upload_part_copy", "rename_and_back")
+
+    def test_objects_survive_undo_and_a_zip_archive(self):
+        self.travel("undo_delete", "undo_overwrite", "zip_and_upload")
+
+
 class Full(Journey):
     def test_replicas_survive_repairs_restores_and_moves(self):
         store = self.travel("restore_early_backup", "repair", "restore", "move_and_rebuild")

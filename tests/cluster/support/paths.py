@@ -18,11 +18,14 @@ from command_runner import run_command
 from console import Console
 from console_user import User, text_of
 from corruption import flip_in_file
+from depositing import SECRET
 from harness import BIN, free_port, start_together
 from histories import versioning
 from http11 import fetch
 from kinds import BUCKETS, UNVERSIONED, succeeded
 from s3 import b64, endpoint_of, text, texts, with_endpoint
+from s3_stores import DEFAULT_ENCRYPTION
+from store_keys import STORE_KEY_OPTIONS
 from waiting import wait_for
 
 EMPTY_BUCKET = "/empty"
@@ -41,6 +44,9 @@ class Store:
     backup        a backup with all samples
     """
 
+    options = OPTIONS
+    volume_options = ["--sync=none"]
+
     def __init__(self, test, samples, release=None, is_filled=True):
         self.test = test
         self.samples = samples
@@ -50,7 +56,7 @@ class Store:
             self.fill()
 
     def fill(self):
-        kinds.create_buckets(self.s3)
+        self.create_buckets()
         succeeded(self.s3.put(self.samples[0].key, b"will be replaced", {"x-amz-meta-colour": "outdated"}))
         self.early_backup = self.back_up("early")
 
@@ -62,9 +68,13 @@ class Store:
         self.cluster.settle()
         self.backup = self.back_up("full")
 
+    def create_buckets(self, suffix=""):
+        kinds.create_buckets(self.s3, suffix)
+
     def start_empty(self, release=None):
         """Continues with a new cluster. Any earlier cluster keeps running."""
-        options = with_endpoint(*OPTIONS, CODE, replicas=2, subvolumes=1, volume_options=["--sync=none"])
+        options = with_endpoint(*self.options, CODE, replicas=2, subvolumes=1,
+                                volume_options=self.volume_options)
         self.cluster = self.test.new_store(**options, start=False)
         self.s3 = endpoint_of(self.cluster.master)
         self.suffix = ""
@@ -89,7 +99,7 @@ class Store:
         cluster = self.cluster
         cluster.client.close()
         cluster.master.stop()
-        cluster.master = cluster.new_master(["--s3", str(self.s3.port), *OPTIONS, *options])
+        cluster.master = cluster.new_master(["--s3", str(self.s3.port), *self.options, *options])
         cluster.start_master()
 
     def larder(self, *args, exit_status=0):
@@ -135,8 +145,25 @@ class Store:
 
     def create_other_buckets(self, suffix):
         """Creates buckets for copies, in which observe() then reads."""
-        kinds.create_buckets(self.s3, suffix)
+        self.create_buckets(suffix)
         self.suffix = suffix
+
+
+class EncryptingStore(Store):
+    """The buckets have default encryption, so the store's key encrypts the samples that are labelled
+    "plain". Each path must treat those as if they were plain."""
+
+    options = [*OPTIONS, *SECRET.options, *STORE_KEY_OPTIONS]
+    volume_options = [*Store.volume_options, *SECRET.options]
+
+    def start_empty(self, release=None):
+        self.test.enterContext(mock.patch.dict(os.environ, LARDER_SECRET_FILE=SECRET.path))
+        super().start_empty(release)
+
+    def create_buckets(self, suffix=""):
+        super().create_buckets(suffix)
+        for bucket in BUCKETS:
+            succeeded(self.s3.put(bucket + suffix, DEFAULT_ENCRYPTION, encryption=""))
 
 
 class PendingStore(Store):
@@ -240,7 +267,7 @@ def decode(store):
 
 def shard_joins(store):
     """The client stays with the first shard, which forwards its requests."""
-    shard = store.cluster.join(["--s3", str(free_port()), *OPTIONS, CODE])
+    shard = store.cluster.join(["--s3", str(free_port()), *store.options, CODE])
     store.test.assertTrue(store.cluster.own_keys(shard))
 
 
@@ -347,7 +374,7 @@ def recover_unknown(store):
     """A rebuild makes the index forget the objects first."""
     directories = replace_all_volumes(store)
     rebuild(store)
-    kinds.create_buckets(store.s3)
+    store.create_buckets()
     store.test.assertEqual(store.cluster.list()["keys"], [])
     recover_and_erase(store, directories, "--all-unknown")
 

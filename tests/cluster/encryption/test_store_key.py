@@ -1,0 +1,300 @@
+"""A store with a strong root password, and with its secrets off the data disks, encrypts with its own key."""
+import os
+
+from client_keys import encryption_that_blocks
+from command_runner import ANY
+from harness import file_path, md5
+from offsite_copies import tree_below
+from offsite_drill import needs_rclone, new_directory
+from s3 import MIB, PART, S3Test, b64, etag, joined_etag, text, texts
+from s3_stores import DEFAULT_ENCRYPTION
+from store_keys import AES256, ROOT, Site, bytes_below, traces_of
+from store_secrets import write_secret
+from supervised import ServerTest, wipe
+
+OTHER_PASSWORD = "the-password-of-another-store"
+
+
+class StoreKeyTest(S3Test, ServerTest):
+    """`stored` has the content of each object that the store should have encrypted."""
+
+    def start_site(self, *args, **how):
+        self.site = Site(self, *args, **how)
+        self.server, self.s3, self.stored = self.site.server, self.site.s3, {}
+        return self.site
+
+    def start_encrypting(self):
+        """Starts a store whose bucket "safe" has default encryption."""
+        output = self.start_site().larder("bucket", "safe", "--create", "--encrypt")
+        self.assertIn("lost if you lose both the root password and the system disks", output)
+        self.site.await_ring()
+
+    def put(self, key, size, headers=None):
+        self.stored[key] = os.urandom(size)
+        response = self.ok(self.s3.put(key, self.stored[key], headers))
+        self.assertLessEqual((AES256 | {"etag": etag(self.stored[key])}).items(), response.headers.items())
+
+    def put_every_kind(self):
+        """Returns the ETag of each object."""
+        self.put("/safe/small", 100)
+        self.put("/safe/frames", MIB + 7)
+        self.ok(self.s3.put("/other"))
+        self.put("/other/on-request", 100, AES256)
+
+        self.stored["/safe/native"] = os.urandom(200)
+        self.expect(self.server.request("PUT", "/safe/native", self.stored["/safe/native"]), 201)
+        self.ok(self.s3.copy("/safe/frames", "/safe/copy"))
+        self.stored["/safe/copy"] = self.stored["/safe/frames"]
+
+        parts = [os.urandom(len(PART)), os.urandom(99)]
+        self.put_in_parts("/safe/parts", parts)
+        self.stored["/safe/parts"] = b"".join(parts)
+        return {key: etag(content) for key, content in self.stored.items()} | {
+            "/safe/parts": joined_etag(parts)}
+
+    def assert_served(self, etags):
+        listed = {}
+        for bucket in "/safe", "/other":
+            listing = self.ok(self.s3.get(bucket))
+            for name, size, tag in zip(*(texts(listing, "Contents/" + x) for x in ("Key", "Size", "ETag")),
+                                       strict=True):
+                listed[f"{bucket}/{name}"] = int(size), tag
+        self.assertEqual(listed, {key: (len(self.stored[key]), etags[key]) for key in etags})
+
+        for key, content in self.stored.items():
+            self.assert_object(key, content, AES256 | {"etag": etags[key]})
+            self.assertEqual(self.expect(self.s3.get(key, {"range": "bytes=5-9"}), 206).body, content[5:10])
+            self.assertEqual(md5(self.expect(self.server.request("GET", key), 200).body), md5(content))
+
+    def assert_hidden(self, *directories):
+        found = bytes_below(*directories)
+        self.assertNotIn(ROOT[1].encode(), found)
+        for key, content in self.stored.items():
+            self.assertFalse([trace for trace in traces_of(content) if trace in found], key)
+
+    def replica_of(self, key):
+        return f"{self.server / 'b'}/volume{file_path(key)}"
+
+
+class Requests(StoreKeyTest):
+    def test_clients_get_the_plain_text_that_no_disk_has_also_after_a_rebuild(self):
+        self.start_encrypting()
+        etags = self.put_every_kind()
+        self.assert_served(etags)
+        self.assertIn("the store's key (SSE-S3), 100 bytes", self.site.larder("stat", "safe/small"))
+        self.site.larder("verify", "--deep")
+
+        # The same search finds a plain object.
+        control = os.urandom(100)
+        self.assertFalse(AES256.keys() & self.ok(self.s3.put("/other/plain", control)).headers.keys())
+        self.assertIn(control, bytes_below(self.server / "b"))
+        self.expect(self.s3.delete("/other/plain"), 204)
+        self.assert_hidden(self.server / "a", self.server / "b")
+
+        self.server.stop()
+        wipe(self.server / "a")
+        self.server.start("a", "b", "--replace", "a")
+        self.assert_served(etags)
+        self.assert_hidden(self.server / "b")
+
+    def test_conditions_and_digests_concern_the_plain_text(self):
+        self.start_encrypting()
+        self.site.larder("bucket", "safe", "--versioning")
+        first = self.ok(self.s3.put("/safe/state", b"first", {"If-None-Match": "*"}))
+
+        self.expect(self.s3.get("/safe/state", {"If-None-Match": etag(b"first")}), 304)
+        self.expect(self.s3.put("/safe/state", b"lost", {"If-Match": etag(b"other")}), 412)
+        wrong_md5 = {"Content-MD5": b64(bytes.fromhex(md5(b"other")))}
+        self.assert_s3_error(self.s3.put("/safe/state", b"lost", wrong_md5), 400, "BadDigest")
+        self.ok(self.s3.put("/safe/state", b"second", {"If-Match": etag(b"first")}))
+
+        versions = self.ok(self.s3.get("/safe", versions=""))
+        self.assertEqual(texts(versions, "Version/ETag"), [etag(b"second"), etag(b"first")])
+        older = self.s3.get("/safe/state", versionId=first.headers["x-amz-version-id"])
+        self.assertEqual(older.body, b"first")
+        self.expect(self.s3.delete("/safe/state", {"If-Match": etag(b"first")}), 412)
+        self.expect(self.s3.delete("/safe/state", {"If-Match": etag(b"second")}), 204)
+
+    def test_a_copy_onto_itself_encrypts_an_older_object(self):
+        self.start_site()
+        self.ok(self.s3.put("/safe"))
+        content = os.urandom(100)
+        self.ok(self.s3.put("/safe/older", content))
+
+        self.ok(self.s3.copy("/safe/older", "/safe/older", AES256))
+
+        self.assert_object("/safe/older", content, AES256 | {"etag": etag(content)})
+        self.server.until("the plain text is gone", lambda: content not in bytes_below(self.server / "b"))
+
+    def test_the_default_leaves_a_block_on_client_keys_alone(self):
+        self.start_encrypting()
+        self.ok(self.s3.put("/safe", encryption_that_blocks(b"SSE-C"), encryption=""))
+        for switch, algorithms in ("on", ["AES256"]), ("off", []):
+            self.site.larder("bucket", "safe", "--encrypt", switch)
+            document = self.ok(self.s3.get("/safe", encryption=""))
+            self.assertEqual(texts(document, "Rule/*/SSEAlgorithm"), algorithms)
+            self.assertEqual(texts(document, "Rule/*/EncryptionType"), ["SSE-C"])
+
+    @needs_rclone
+    def test_a_mirror_gets_the_plain_text_only_on_request(self):
+        self.start_encrypting()
+        self.put("/safe/small", 100)
+        self.site.env["SSL_CERT_FILE"] = self.server.settings["tls-ca"]
+        self.site.define_remote("store", self.s3)
+        mirror = new_directory(self)
+        follow = "follow", "--once", "--master", self.server.url, "store:", mirror
+
+        self.assertIn("the bucket safe has default encryption",
+                      self.site.larder(*follow, exit_status=2))
+        self.assertFalse((mirror / "safe").exists())
+
+        self.site.larder(*follow, "--allow-unencrypted")
+        self.assertEqual((mirror / "safe/small").read_bytes(), self.stored["/safe/small"])
+
+
+class Refusals(StoreKeyTest):
+    def assert_cannot_encrypt(self, reason):
+        self.ok(self.s3.put("/safe"))
+        refusals = [self.s3.put("/safe/x", b"x", AES256),
+                    self.s3.put("/safe", DEFAULT_ENCRYPTION, encryption="")]
+        for refusal in refusals:
+            self.assert_s3_error(refusal, 501, "NotImplemented")
+            self.assertIn(reason, text(refusal, "Message"))
+        self.expect(self.s3.get("/safe/x"), 404)
+
+    def test_a_weak_root_password_protects_no_key(self):
+        self.start_site("short-password")
+        self.assert_cannot_encrypt("a root password of at least 16 characters")
+
+    def test_secrets_that_were_on_the_data_disks_must_be_replaced_first(self):
+        self.start_site(options=[])
+        self.assert_cannot_encrypt("keeps the store's secrets on its data disks")
+
+        self.server.restart("a", "b", "--secrets-dir", "system")
+        self.assert_cannot_encrypt("larder secrets replace")
+
+    def test_a_store_that_encrypts_refuses_what_would_expose_its_key(self):
+        self.start_encrypting()
+        rotation = "key", "add", ROOT[0], "--rotate", "--import-secret", "-"
+        self.assertIn("16 characters", self.site.larder(*rotation, data="short-password", exit_status=1))
+        self.server.stop()
+
+        self.assert_refused(self.server, ["a", "b", "--secrets-dir="], "cannot drop --secrets-dir", status=2)
+        self.site.password_file.write_text("short-password")
+        self.assert_refused(self.server, ["a", "b"], "at least 16 characters", status=2)
+
+
+class LostKeys(StoreKeyTest):
+    def test_objects_outlive_their_cluster_secret_and_the_index(self):
+        self.start_encrypting()
+        etags = self.put_every_kind()
+
+        for number in range(2):
+            write_secret(self.server, prefix="")
+            self.server.restart("a", "b", "--secret", "secret")
+            self.put(f"/safe/after-{number}", 100)
+            etags[f"/safe/after-{number}"] = etag(self.stored[f"/safe/after-{number}"])
+        self.assertEqual(len((self.server / "b/key-ring").read_text().splitlines()), 3)
+
+        self.server.stop()
+        wipe(self.server / "a")
+        self.server.start("a", "b", "--replace", "a", "--secret", "secret")
+        self.assert_served(etags)
+
+    def lose_the_secrets(self):
+        """Leaves a stopped store with one object, its former cluster secret, and a new one."""
+        self.start_encrypting()
+        self.put("/safe/small", 100)
+        self.server.stop()
+        (self.server / "system/security/secret").rename(self.server / "former")
+        wipe(self.server / "system")
+        write_secret(self.server)
+
+    def test_the_root_password_rescues_the_key_from_a_start_with_a_new_secret(self):
+        self.lose_the_secrets()
+
+        self.server.start("a", "b", "--secret", "secret")
+
+        self.server.until("the object is served", lambda: self.s3.get("/safe/small").status == 200)
+        self.assert_object("/safe/small", self.stored["/safe/small"])
+
+    def test_a_missing_key_is_named_and_can_return(self):
+        self.lose_the_secrets()
+        for disk in "ab":
+            (self.server / disk / "secrets.enc").unlink()
+        ring = (self.server / "b/key-ring").read_text()
+        key_id = ring.split()[0]
+
+        self.assertIn(key_id, self.server.run("a", "b", "--secret", "secret", status=1))
+        self.assertEqual((self.server / "b/key-ring").read_text(), ring)
+
+        self.server.start("a", "b", "--secret", "secret", "--allow-loss")
+        self.site.larder("key", "discard", "--force")
+        refusal = self.s3.get("/safe/small")
+        self.assert_s3_error(refusal, 503, "ServiceUnavailable")
+        self.assertIn(key_id, text(refusal, "Message"))
+        self.assertIn(key_id, self.site.larder("status", exit_status=ANY))
+        self.assertIn("/safe/small", self.site.larder("verify", exit_status=1))
+
+        self.server.restart("a", "b", "--secret", "secret", "--previous-secret", "former")
+        self.assert_object("/safe/small", self.stored["/safe/small"])
+
+    def test_the_root_password_and_one_disk_give_an_object_back(self):
+        self.start_encrypting()
+        self.put("/safe/frames", MIB + 7)
+        self.server.stop()
+        wipe(self.server / "system")
+        out = self.site.home / "out"
+        decrypt = "--dir", self.server / "b", self.replica_of("/safe/frames"), "-o", out
+
+        (self.site.home / "wrong").write_text(OTHER_PASSWORD)
+        self.assertIn("does not open", self.site.larder("decrypt", self.site.home / "wrong", *decrypt,
+                                                        exit_status=ANY))
+        self.assertFalse(out.exists())
+        self.site.larder("decrypt", self.site.password_file, *decrypt)
+        self.assertEqual(out.read_bytes(), self.stored["/safe/frames"])
+
+
+class Backups(StoreKeyTest):
+    def back_up_and_lose_the_store(self):
+        self.start_encrypting()
+        self.etags = self.put_every_kind()
+        self.target = new_directory(self) / "copy"
+        self.assertIn("The copy is complete", self.site.larder("offsite", "setup", self.target, "--nightly"))
+        self.assert_hidden(self.target)
+        self.site.destroy()
+
+        self.password_file = new_directory(self) / "password"
+        self.password_file.write_text(ROOT[1])
+        stored = self.stored
+        self.start_site(OTHER_PASSWORD)
+        self.stored = stored
+
+    def restore(self, *options, **how):
+        return self.site.larder("offsite", "restore", "--from", self.target, "--yes", *options, **how)
+
+    def test_a_night_and_the_root_password_give_every_object_back(self):
+        self.back_up_and_lose_the_store()
+
+        plain = new_directory(self)
+        self.restore("--to", plain, "--root-password-file", self.password_file)
+        self.assertEqual(tree_below(plain), self.stored)
+
+        self.assertIn("Restored and verified", self.restore("--root-password-file", self.password_file))
+        self.assert_served(self.etags)
+        self.assert_hidden(self.server / "a", self.server / "b")
+
+        # The lost store's key is now as safe as this store's own.
+        self.site.await_ring()
+        self.server.stop()
+        wipe(self.server / "a")
+        self.server.start("a", "b", "--replace", "a")
+        self.assert_served(self.etags)
+
+    def test_a_restore_without_the_key_says_so_and_fails(self):
+        self.back_up_and_lose_the_store()
+
+        output = self.restore("--without-keys", exit_status=1)
+
+        self.assertIn("will not return", output)
+        self.assertIn(f"Could not restore {len(self.stored)} objects", output)
