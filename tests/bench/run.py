@@ -40,6 +40,7 @@ import rows_shards
 import rows_slow_disks
 import rows_small_puts
 import rows_status
+import rows_store_key
 import rows_tool
 import rows_trees
 
@@ -125,8 +126,8 @@ def main(wanted):
             rows.last_rows(bench)
             # These take long to set up, so each gets the whole time limit.
             for module in (rows_small_puts, rows_downloads, rows_status, rows_index, rows_background,
-                           rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys, rows_restore,
-                           rows_nights, rows_slow_disks, rows_trees):
+                           rows_repair, rows_erasure, rows_find, rows_churn, rows_client_keys, rows_store_key,
+                           rows_restore, rows_nights, rows_slow_disks, rows_trees):
                 bench.start_clock()
                 module.all_rows(bench)
             rows_machines.link_rows(bench)
