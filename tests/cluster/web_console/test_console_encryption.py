@@ -6,8 +6,8 @@ from harness import ClusterTest
 from s3 import endpoint_of, with_endpoint
 
 PAGE = "/bucket?prefix=/payroll/"
-WARNING = ("larder encrypts new objects with the store's key. They are lost if you lose both the root "
-           "password and the system disks.")
+WARNING = ("Encrypts new objects with the store's key, unless larder relies on encrypted disks. Objects "
+           "with that key are lost if you lose both the root password and the system disks.")
 
 
 class EncryptionTest(ClusterTest):

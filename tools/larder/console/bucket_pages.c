@@ -164,8 +164,8 @@ static const struct setting {
      "Locks new versions, and keeps versioning on for good. Not even an admin can lift a "
      "compliance lock."},
     {BUCKET_ENCRYPT, "encrypt", "Encryption", NULL,
-     "larder encrypts new objects with the store's key. They are lost if you lose both the root "
-     "password and the system disks."},
+     "Encrypts new objects with the store's key, unless larder relies on encrypted disks. Objects "
+     "with that key are lost if you lose both the root password and the system disks."},
     {BUCKET_PUBLIC, "public", "Public downloads", NULL,
      "Lets anyone download an object whose name they know."},
     {BUCKET_CORS, "cors", "CORS origin", "https://app.example",
