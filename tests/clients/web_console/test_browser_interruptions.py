@@ -84,7 +84,10 @@ class InterruptionTest(BrowserCase):
         self.open("/rename?prefix=/docs/old/")
         script = self.browser.do("goog/cdp/execute", cmd="Page.addScriptToEvaluateOnNewDocument", params={
             "source": """{ const real = fetch, pause = new Promise(go => window.release = go);
-                           window.fetch = (...request) => pause.then(() => real(...request)); }"""})
+                           const headers = {"Larder-Console": "true"};
+                           const overloads = [new Response("Too many requests", {status: 503, headers})];
+                           window.fetch = async (...request) =>
+                             overloads.pop() ?? pause.then(() => real(...request)); }"""})
         self.type("[name=name]", "new" + ENTER)
         self.browser.wait_for_text("renamed so far")
         self.browser.do("goog/cdp/execute", cmd="Page.removeScriptToEvaluateOnNewDocument", params=script)

@@ -48,7 +48,8 @@ async function fetchRound(form) {
     const body = new URLSearchParams(new FormData(form));
     const response = await fetch(form.getAttribute("action"), {method: "POST", body});
     if (!response.headers.has("Larder-Console")) return undefined; // A proxy has responded.
-    return {response, page: new DOMParser().parseFromString(await response.text(), "text/html")};
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    return page.querySelector("main") ? {response, page} : undefined; // An overloaded console sends no page.
   } catch {
     return undefined;
   }
