@@ -80,6 +80,26 @@ class Entries(WorkCase):
         self.expect(self.form_of(offer, "/policy").send(), 303)
         self.assertEqual(self.stored_policy("kept"), document)
 
+        # The browser's Back button does not claim that the form is still unsent.
+        self.expect(self.root.get(signed_in.headers["location"]), 303)
+
+    def test_the_next_user_cannot_read_the_secret_key_of_a_held_form(self):
+        form = self.open_form("/access-keys", "/add-access-key")
+        self.root.cookie = {}
+        refusal = form.send(name="held", secret="typed-secret", buckets="photos")
+        sign_in = self.form_of(refusal, "/sign-in", 401)
+        signed_in = self.expect(sign_in.send(**{"access-key": "root", "secret-key": "root-secret"}), 303)
+        self.root.cookie = {"Cookie": signed_in.headers["set-cookie"].split(";")[0]}
+        offer = self.root.get(signed_in.headers["location"])
+        self.assertNotIn(b"typed-secret", refusal.body + offer.body)
+
+        # The form asks for the secret key again, instead of choosing a random one.
+        page = self.form_of(offer, "/add-access-key").send()
+        self.assertIn("Enter it again", text_of(page))
+        form = self.form_of(page, "/add-access-key")
+        self.assertEqual((form["name"], form["secret"], form["buckets"]), ("held", "", "photos"))
+        self.expect(self.root.get("/access-keys?edit=held"), 404)
+
     def test_a_held_form_cannot_lead_to_another_site(self):
         credentials = {"access-key": "root", "secret-key": "root-secret"}
         for held in "//elsewhere.test/?a=b", "https://elsewhere.test/", "/\\elsewhere.test":
@@ -113,6 +133,15 @@ class Entries(WorkCase):
         self.expect(sign_out.send(), 303)
 
         self.expect(self.root.get("/buckets"), 401)
+
+    def test_another_site_can_neither_sign_out_nor_plant_a_form(self):
+        for sender in {"Origin": self.cluster.url}, {"Origin": "null"}, {"Sec-Fetch-Site": "same-site"}:
+            with self.subTest(sender):
+                self.expect(self.root.post("/sign-out", sender), 403)
+                self.expect(self.root.post("/sign-in", sender, held="/create-bucket?name=planted"), 403)
+
+        self.expect(self.root.get("/buckets"), 200)
+        self.expect(self.root.get("/held-form"), 303)
 
     def test_canceling_a_question_returns_to_the_entries(self):
         self.create_bucket("asked")

@@ -335,7 +335,9 @@ static void add_access_key(struct visit *visit, const struct json *list,
 {
     SCOPED_ACCOUNT_TEXT wanted = {};
     SCOPED_BUF why = {};
-    if (!parse_form(form, list, &wanted, &why))
+    if (visit_wants_form(visit))
+        buf_adds(&why, "the secret key was not kept during the sign-in. Enter it again");
+    else if (!parse_form(form, list, &wanted, &why))
         visit->request->status = 400;
     else if (apply(visit, ACCOUNT_ADD, form->name, &wanted, NULL, &why))
         return;

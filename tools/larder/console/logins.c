@@ -127,8 +127,9 @@ void logins_hold_form(struct logins *logins, const char id[SHA256_HEX], const ch
     if (!slot)
         return;
 
-    buf_clear(&slot->held_form);
-    buf_adds(&slot->held_form, form);
+    buf_free(&slot->held_form);
+    if (form)
+        buf_adds(&slot->held_form, form);
 }
 
 void logins_add_held_form(struct logins *logins, const char id[SHA256_HEX], struct buf *form)

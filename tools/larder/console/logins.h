@@ -38,7 +38,7 @@ void logins_free(struct logins *logins); /* Accepts NULL. */
 void logins_remove(struct logins *logins, const char id[SHA256_HEX]);
 
 /* Keeps a copy of a form, as "PATH?FIELDS", until the login ends. The user has sent that form after
- * an earlier login had ended. */
+ * an earlier login had ended. If `form` is NULL, it drops the copy. */
 void logins_hold_form(struct logins *logins, const char id[SHA256_HEX], const char *form);
 /* Appends that form, if the login has one. */
 void logins_add_held_form(struct logins *logins, const char id[SHA256_HEX], struct buf *form);

@@ -243,6 +243,10 @@ static void parse_back(struct visit *visit)
 
 static void route(struct visit *visit)
 {
+    /* If the user has sent the held form, its page must no longer say that nothing was changed. */
+    if (visit->console->logins && visit_is_form(visit))
+        logins_hold_form(visit->console->logins, visit->login.id, NULL);
+
     parse_back(visit);
     visit->page.notice = find_notice(visit);
     for (size_t i = 0; i < countof(routes); i++)

@@ -120,6 +120,20 @@ static bool find_held_field(const struct buf *form, struct parameter *field)
     return false;
 }
 
+/* Appends a form's fields. Whoever signs in next can read them, so a secret key is left out, and
+ * the form then asks for it again. */
+static void add_fields_without_secret(struct buf *held, const struct buf *form)
+{
+    struct parameter field;
+    for (size_t at = 0; query_next(buf_text(form), form->len, &at, &field);) {
+        if (field.value_len && text_equals(field.name, field.name_len, "secret"))
+            buf_adds(held, PAGE_REVISE);
+        else
+            buf_add(held, field.name, (size_t)(field.value - field.name) + field.value_len);
+        buf_addc(held, '&');
+    }
+}
+
 /* Appends the form that the user has sent without being signed in, as "PATH?FIELDS". The sign-in
  * page carries it in a field, so the console stores nothing for a stranger. */
 static void add_held_form(const struct visit *visit, struct buf *held)
@@ -131,7 +145,8 @@ static void add_held_form(const struct visit *visit, struct buf *held)
         buf_add(held, field.value, field.value_len);
         buf_truncate(held, key_decode_in_place(held->data) ? strlen(held->data) : 0);
     } else if (visit_is_form(visit) && !text_is_one_of("/sign-in|/sign-out", path)) {
-        buf_addf(held, "%s?%s", path, buf_text(&request->form));
+        buf_addf(held, "%s?", path);
+        add_fields_without_secret(held, &request->form);
     }
 
     if (held->len >= HELD_MAX || !is_own_page(buf_text(held)))
