@@ -5,8 +5,10 @@ destination. give_history() adds versions to a key of the source, with None for 
 checks the exit `status` and the named rows of the summary. assert_same_history() compares all versions.
 """
 
+import json
 import re
 import shutil
+from datetime import datetime, timedelta
 
 from http_relay import HttpRelay, Response
 from importing import LOCK, WITH_LOCK, ImportTest, tagging
@@ -91,6 +93,54 @@ class Versions(VersionsTest, ShardedS3Test):
         self.assert_object("/states/key", b"current")
         self.expect(self.s3.get("/states/deleted"), 404)
         self.assertIn("larder has a newer version already", self.run_import(url=url, status=1, left_out=2))
+
+    def test_a_policy_that_is_set_during_the_import_stays(self):
+        self.start_destination()
+        self.give_history("/states/key", b"old", b"current")
+        denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
+                  "Resource": "arn:aws:s3:::states/secret"}
+        policy = json.dumps({"Statement": [denial]}).encode()
+
+        def set_policy(_request, body):
+            if body == b"current":
+                self.expect(self.s3.put("/states", policy, policy=""), 204)
+            return body
+
+        self.run_import(url=self.relay(set_policy), copied=1, old_versions=1)
+
+        self.expect(endpoint_of(self.store.master, account=READER).get("/states/secret"), 403)
+
+    def test_a_version_that_is_listed_but_not_returned_is_named(self):
+        self.start_destination()
+        self.give_history("/states/key", b"withheld", b"destroyed", b"current")
+        withheld, destroyed, _ = self.ids_of(self.source, "/states/key")
+        source = self.source
+
+        class WithholdingRelay(HttpRelay):
+            def respond(self, request):
+                response = self.forward(request)
+                if response.body != b"withheld":
+                    return response
+                source.delete("/states/key", versionId=destroyed)
+                return Response(404)
+
+        url = self.enterContext(WithholdingRelay(source.host)).url
+        output = self.run_import(url=url, status=1, copied=1, left_out=1)
+
+        self.assertIn(f"version {withheld}: the source lists it, but does not return it", output)
+
+    def test_a_version_whose_headers_have_another_time_than_its_listing_is_recognized(self):
+        self.start_destination()
+        self.put_at_source("/states/key", b"old", import_claim(OLD_MS))
+        self.give_history("/states/key", b"current")
+        earlier = datetime.fromisoformat(OLD_ISO) - timedelta(seconds=1)
+        listed = earlier.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+        url = self.relay(lambda _, body: body.replace(OLD_ISO.encode(), listed.encode()))
+        self.run_import(url=url, copied=1, old_versions=1)
+
+        self.run_import("--delete", url=url, destroyed=0)
+
+        self.assertEqual(self.contents("/states/key"), [b"old", b"current"])
 
     def test_only_keys_that_nobody_has_changed_get_newer_versions(self):
         self.start_destination()

@@ -70,11 +70,21 @@ bool history_choose(struct import_job *job)
     return true;
 }
 
+/* A policy that somebody has set during the import must stay, because it may have a Deny. */
+static bool remove_closing_policy(struct remote *larder, const char *bucket)
+{
+    if (!remote_get(larder, bucket, NULL, "policy="))
+        return remote_lacks_setting(larder);
+
+    const struct remote_request request = {
+        .method = "DELETE", .bucket = bucket, .query = "policy="};
+    return !import_policy_closes(buf_text(&larder->body)) || remote_send(larder, &request);
+}
+
 bool history_open_bucket(struct import_job *job)
 {
-    const struct remote_request request = {
-        .method = "DELETE", .bucket = job->bucket, .query = "policy="};
-    if (job->is_closed && !job->import->is_dry_run && !remote_send(&job->larder, &request))
+    if (job->is_closed && !job->import->is_dry_run &&
+        !remove_closing_policy(&job->larder, job->bucket))
         return import_fail(job, "open", "", &job->larder);
 
     job->is_closed = false;

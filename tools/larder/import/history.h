@@ -14,7 +14,7 @@ void history_begin(struct import_job *job);
 [[nodiscard]] bool history_close_bucket(struct import_job *job, bool is_new);
 /* Sets `has_history`. Call it after the settings that precede the objects. */
 [[nodiscard]] bool history_choose(struct import_job *job);
-/* Opens larder's bucket, unless it is open, or the source's policy has opened it. */
+/* Opens larder's bucket, unless it is open, or another policy has opened it. */
 bool history_open_bucket(struct import_job *job);
 
 /* Counts an entry of a list of versions. Returns whether history_check_lock() must examine it. */

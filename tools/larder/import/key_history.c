@@ -512,6 +512,20 @@ static bool may_copy_deleted(const struct import *import)
     return import->overwrites || import->copies_deleted;
 }
 
+/* Names the versions that the source has not returned, unless it has destroyed them meanwhile. */
+static void report_unreturned(struct import_job *job, const char *key, struct chain *unreturned)
+{
+    struct chain listed = {};
+    if (unreturned->count && key_history_list(job, &job->source, key, &listed))
+        pairing_match_exactly(&listed, unreturned);
+
+    for (size_t i = 0; i < unreturned->count; i++)
+        if (unreturned->links[i].partner != NO_PARTNER)
+            leave_out(job, key, unreturned->links[i].id,
+                      ": the source lists it, but does not return it");
+    chain_free(&listed);
+}
+
 /* Appends the originals from `first` on, and returns the outcome of the last one that it tried. */
 static enum outcome append_all(struct import_job *job, struct key_history *history, size_t first)
 {
@@ -524,6 +538,7 @@ static enum outcome append_all(struct import_job *job, struct key_history *histo
         outcome = run_step(job, history, newest, (struct pair){.version = newest->id},
                            try_check_original, "copy");
 
+    struct chain unreturned = {};
     for (size_t i = first; i < originals->count && outcome == OUTCOME_ARRIVED; i++) {
         struct chain_link *original = &originals->links[i];
         if (find_arrival(job, history, original) == ARRIVAL_SURE && !may_copy_deleted(job->import))
@@ -531,9 +546,17 @@ static enum outcome append_all(struct import_job *job, struct key_history *histo
         else
             outcome = append(job, history, original);
 
+        if (original != newest && outcome == OUTCOME_OUTDATED) {
+            struct chain_link *link = chain_add(&unreturned, original->id, original->etag);
+            link->size = original->size;
+            link->modified_ms = original->modified_ms;
+        }
         if (original != newest && (outcome == OUTCOME_IMPOSSIBLE || outcome == OUTCOME_OUTDATED))
             outcome = OUTCOME_ARRIVED;
     }
+
+    report_unreturned(job, history->key, &unreturned);
+    chain_free(&unreturned);
     return outcome;
 }
 

@@ -23,6 +23,16 @@ static struct object_name original_name(const struct import_job *job, const stru
     return (struct object_name){job->bucket, pair->entry->key, pair->version};
 }
 
+/* pairing.h recognizes a copy by the time in the listing, which some stores round up in their
+ * headers. Only the version "null" can have been replaced since the listing. */
+static bool takes_listed_time(const struct pair *pair)
+{
+    uint64_t listed_ms = pair->entry->modified_ms;
+    if (!pair->version || !listed_ms)
+        return false;
+    return strcmp(pair->version, "null") != 0 || pair->original.modified_ms - listed_ms < 1000;
+}
+
 struct remote *pair_describe_original(struct import_job *job, struct pair *pair, bool wants_bytes)
 {
     /* Use HEAD for an empty object, as later runs will. MinIO's GET can describe an empty encrypted
@@ -33,6 +43,9 @@ struct remote *pair_describe_original(struct import_job *job, struct pair *pair,
         return &job->source;
 
     description_refine_time(&pair->original, pair->entry);
+    if (takes_listed_time(pair))
+        pair->original.modified_ms = pair->entry->modified_ms;
+
     pair->expiry =
         expiry_judge(&job->rules, pair->entry->key, &pair->original, loop_wall_ms(), &pair->rule);
     return NULL;
