@@ -20,6 +20,8 @@ from importing import (DEFAULT_RETENTION, HEADERS, LOCK, ODD_KEYS, WITH_LOCK, Im
 from real_minio import Minio
 from s3 import PART, S3, text
 from s3_stores import ROOT, credentials
+from store_keys import Site, bytes_below
+from supervised import ServerTest
 
 FINAL_RUN = "--delete", "--replace-settings"
 BYPASS = {"x-amz-bypass-governance-retention": "true"}
@@ -345,3 +347,24 @@ class Encryption(HistoryTest):
         ids = self.ids_of(self.s3, "/secret/key")
         contents = [self.s3.get("/secret/key", versionId=version).body for version in ids]
         self.assertEqual(contents, [b"open", b"one", b"two"])
+
+
+class StoreKey(HistoryTest, ServerTest):
+    def test_an_encrypted_history_gets_the_key_of_the_store(self):
+        self.source = Minio(self, MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=").s3
+        site, secret = Site(self), os.urandom(40)
+        site.env |= dict(zip(("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"), self.source.account))
+        self.s3, url = site.s3, "http://" + self.source.host
+        self.create_versioned("/secret")
+        self.give_history("/secret/key", b"", secret, None, headers=SSE_S3 | HEADERS)
+        self.give_parts("/secret/key", [PART, secret], SSE_S3)
+        site.larder("import", url)
+
+        self.give_history("/secret/key", PART + secret, secret, headers=SSE_S3)
+        self.assertNotIn("encryption of", site.larder("import", *FINAL_RUN, url))
+
+        copies, originals = (self.inventory(s3, "/secret")["/secret/key"] for s3 in (self.s3, self.source))
+        for version in copies + originals:
+            version.pop("ETag", None)  # That of an encrypted object may change.
+        self.assertEqual(copies, originals)
+        self.assertFalse(secret in bytes_below(site.server / "a", site.server / "b"))
