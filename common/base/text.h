@@ -40,11 +40,14 @@ static inline bool text_is_listed(char *const *list, size_t count, const char *t
 /* Returns the value of a hex digit, or -1 if `c` is not one. It does not depend on the locale. */
 static inline int hex_value(char c)
 {
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
+    /* A table is several times faster than branches, which random digits would mispredict. */
+    /* clang-format off */
+    static const unsigned char successors[256] = {
+        ['0'] = 1, 2, 3, 4, 5, 6, 7, 8, 9, 10,
+        ['A'] = 11, 12, 13, 14, 15, 16,
+        ['a'] = 11, 12, 13, 14, 15, 16};
+    /* clang-format on */
+    return successors[(unsigned char)c] - 1;
 }
 
 /* Parses exactly `len` decimal digits. Unlike strtoull(), it accepts no sign and no white space.
