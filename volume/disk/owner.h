@@ -66,7 +66,8 @@ struct owners_change {
 void owners_end_change(struct subvolume *sub);
 
 /*
- * Call these two within a change, before it deletes or creates `file`. The second may block.
+ * Call these two before `file` is deleted or created. The second belongs within a change, and may
+ * block.
  *
  * A copy of the index may still list a deleted file as garbage. If that copy passed for the index
  * after a power failure, its master would delete a new file of the same name. So before a name is

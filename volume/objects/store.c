@@ -547,6 +547,9 @@ static enum status remove_file(const struct store_op *op, struct deletion *d)
 
     if (!op->file[0])
         return ST_CONFLICT;
+
+    /* The master forgets its garbage even if the file's directory turns out to be missing. */
+    owners_note_deletion(d->sub, op->file);
     st = parents_open(&d->parents, d->sub, d->root, op->file, false, op->request);
     if (st)
         return st;
@@ -554,7 +557,6 @@ static enum status remove_file(const struct store_op *op, struct deletion *d)
 
     st = store_begin_change(op, d->root);
     if (!st) {
-        owners_note_deletion(d->sub, op->file);
         st = remove_in(d->sub, &d->parents, op);
         owners_end_change(d->sub);
     }
