@@ -26,6 +26,7 @@
 #include "common/http/server/http_server.h"
 #include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
+#include "common/store_key/masked_digests.h"
 #include "master/api/api.h"
 #include "master/config.h"
 #include "master/context.h"
@@ -389,18 +390,35 @@ static void serve_live(struct worker *worker, struct http_request *req, const st
         reply_found(worker, req, key, found);
 }
 
-/* Only the master can decrypt an object that has the store's key. A store that has none is spared
- * the lookup of the metadata. */
-static bool needs_decryption(struct worker *worker, const struct key *key)
+/* Returns whether the object has the store's key, and then reads its metadata into the worker's
+ * scratch space. A store that has no such object is spared the lookup. */
+static bool needs_decryption(struct worker *worker, const struct key *key, struct meta *meta)
 {
     struct index *index = worker->master->index;
     if (!(index_format_marks(index) & FORMAT_STORE_KEY))
         return false;
 
     SCOPED_RECORD rec = {};
-    struct meta meta;
-    return !index_get_object(index, key, &rec, &worker->scratch[1], &meta) &&
-           meta_has_store_key(&meta);
+    return !index_get_object(index, key, &rec, &worker->scratch[1], meta) &&
+           meta_has_store_key(meta);
+}
+
+/* Only the master can decrypt. A client that insists on a redirect is sent back to it. */
+static void serve_decrypted(struct worker *worker, struct http_request *req, const struct key *key,
+                            const struct meta *meta)
+{
+    if (!http_request_has(req, "redirect") && !http_request_has(req, "avoid")) {
+        get_relayed(worker, req, key);
+        return;
+    }
+
+    SCOPED_BUF url = {};
+    SCOPED_CLIENT_META shown = client_meta_of(meta, "");
+    if (shown.md5[0])
+        http_reply_header(req, "Content-Md5", shown.md5);
+    key_encode(&url, key->bytes, key->len);
+    url_put_flag(&url, "relay");
+    redirect(req, &url);
 }
 
 /* Looks up the key and responds, or starts a confirmation first. If a confirmation has just ended,
@@ -411,6 +429,7 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
 {
     struct found found;
     struct record rec;
+    struct meta meta;
     struct index *index = worker->master->index;
     enum status st = index_get_view(index, key, &worker->scratch[0], &found.view, &found.ticket);
 
@@ -423,8 +442,8 @@ static void serve(struct worker *worker, struct http_request *req, const struct 
         reply_missing(worker, req, key);
     else if (st)
         http_reply_status(req, st, NULL);
-    else if (needs_decryption(worker, key))
-        get_relayed(worker, req, key);
+    else if (needs_decryption(worker, key, &meta))
+        serve_decrypted(worker, req, key, &meta);
     else if (!found.view.md5[0] && may_wait && index_may_be_suspect(index, key))
         await_md5(worker, req, key);
     else
