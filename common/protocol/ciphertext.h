@@ -6,5 +6,9 @@
 #define CIPHERTEXT_LABEL "larder-encrypted"
 /* The name of the user metadata that holds its masked digests (masked_digests.h) in a restore. */
 #define CIPHERTEXT_DIGESTS "larder-digests"
+/* rclone stores the MD5 of its uploads as metadata, and compares its downloads with it. The plain
+ * text's MD5 therefore travels under another name of the same length. */
+#define RCLONE_MD5_NAME "md5chksum"
+#define PLAIN_MD5_NAME  "lardermd5"
 /* A GET with this header is refused instead of getting ciphertext, whose label would be lost. */
 #define HEADER_DROPS_METADATA "Larder-Drops-Metadata"

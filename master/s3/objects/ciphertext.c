@@ -18,12 +18,11 @@
 #include "master/s3/objects/client_keys.h"
 #include "master/s3/s3.h"
 
-#define LABEL   STORED_USER_PREFIX CIPHERTEXT_LABEL
-#define DIGESTS STORED_USER_PREFIX CIPHERTEXT_DIGESTS
-/* rclone stores the MD5 of its uploads as metadata, and compares its downloads with it. The plain
- * text's MD5 therefore travels under another name, and a restore drops the ciphertext's. */
-#define RCLONE_MD5 STORED_USER_PREFIX "md5chksum"
-#define PLAIN_MD5  STORED_USER_PREFIX "lardermd5" /* This name has the same length. */
+#define LABEL      STORED_USER_PREFIX CIPHERTEXT_LABEL
+#define DIGESTS    STORED_USER_PREFIX CIPHERTEXT_DIGESTS
+#define RCLONE_MD5 STORED_USER_PREFIX RCLONE_MD5_NAME /* A restore drops it, as the ciphertext's.  \
+                                                       */
+#define PLAIN_MD5 STORED_USER_PREFIX PLAIN_MD5_NAME
 
 static const char *find(const char *lines, const char *name)
 {

@@ -4,6 +4,7 @@
 #include <strings.h>
 
 #include "common/access/stored_checksum.h"
+#include "common/base/text.h"
 #include "common/format/iso_time.h"
 #include "common/format/objects/acl.h"
 #include "common/format/objects/lost_label.h"
@@ -60,11 +61,17 @@ static void add_client_headers(const struct building *building)
     SCOPED_BUF copy = {};
     buf_adds(&copy, building->lines);
 
+    size_t len;
+    const char *label = stored_headers_find(building->lines, STORED_ENCRYPTED, &len);
+    bool is_ciphertext = label && !text_equals(label, len, LOST_LABEL);
+
     const char *name, *value;
     for (char *rest = copy.data; stored_headers_next(&rest, &name, &value);) {
-        if (version_is_client_header(name))
+        if (is_ciphertext && !strcmp(name, STORED_USER_PREFIX RCLONE_MD5_NAME))
+            buf_addf(out, STORED_USER_PREFIX PLAIN_MD5_NAME ": %s\n", value);
+        else if (version_is_client_header(name))
             buf_addf(out, "%s: %s\n", name, value);
-        else if (!strcmp(name, STORED_ENCRYPTED) && strcmp(value, LOST_LABEL) != 0)
+        else if (is_ciphertext && !strcmp(name, STORED_ENCRYPTED))
             buf_addf(out, STORED_USER_PREFIX CIPHERTEXT_LABEL ": %s\n", value);
         else if (!strcmp(name, STORED_CHECKSUM) && *value == '~')
             buf_addf(out, STORED_USER_PREFIX CIPHERTEXT_DIGESTS ": %s\n", value);
