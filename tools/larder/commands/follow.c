@@ -24,7 +24,7 @@ int follow_run(int argc, char **argv)
         {"allow-empty", 0, OPTION_FLAG, &given.allow_empty, 0, 0, NULL, NULL,
          "if SOURCE has no objects, remove all objects from TARGET"},
         {"allow-unencrypted", 0, OPTION_FLAG, &given.allow_unencrypted, 0, 0, NULL, NULL,
-         "copy buckets with default encryption too, although TARGET gets their plain text"},
+         "also copy objects that the store encrypts, although TARGET gets their plain text"},
         {"allow-deletions", 0, OPTION_UNSIGNED, &given.allow_deletions, 0, 0, NULL, "N",
          "after SOURCE was replaced or restored, remove up to N objects from TARGET, and overwrite "
          "all that differ; this applies only once (default: 0, which only adds objects)"},

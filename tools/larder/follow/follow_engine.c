@@ -825,15 +825,15 @@ static enum comparison run_comparison(struct follower *follower, struct extras *
     if (use == RCLONE_TARGET_IS_UNREADABLE || !examine_source(follower, extras, survey))
         return COMPARISON_FAILED;
 
-    SCOPED_BUF bucket = {};
-    if (!follower->allow_unencrypted &&
-        !source_find_encrypting(follower->master, &follower->prefix, &survey->samples, &bucket))
+    struct buf *bucket = &survey->encrypting;
+    if (!follower->allow_unencrypted && !bucket->len &&
+        !source_find_encrypting(follower->master, &follower->prefix, &survey->samples, bucket))
         return COMPARISON_FAILED;
-    if (bucket.len) {
-        output_error(
-            "the bucket %s has default encryption, but TARGET would get its plain text. Use "
-            "'larder offsite', which keeps it encrypted, or add --allow-unencrypted",
-            bucket.data);
+    if (!follower->allow_unencrypted && bucket->len) {
+        output_error("the store encrypts objects in the bucket %s, but TARGET would get their "
+                     "plain text. Use "
+                     "'larder offsite', which keeps them encrypted, or add --allow-unencrypted",
+                     bucket->data);
         return COMPARISON_REFUSED;
     }
 
@@ -859,6 +859,7 @@ static enum comparison compare(struct follower *follower)
     enum comparison result = run_comparison(follower, &extras, &survey);
     buf_free(survey.encrypted);
     buf_free(&survey.samples);
+    buf_free(&survey.encrypting);
     extras_free(&extras);
     free_backlog(&backlog);
 

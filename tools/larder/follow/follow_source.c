@@ -111,6 +111,8 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         bool shares_file = has_file && !name_claims_add(survey->claims, object.key.bytes, &why);
         if (has_file && enters_bucket(&bucket, prefix, name))
             buf_addf(&survey->samples, "%.*s\n", (int)strcspn(name, "\n"), name);
+        if (has_file && !object.encrypted_size && object.stored_size > object.size)
+            buf_assign(&survey->encrypting, &bucket);
         if (kind == SOURCE_KEY_IMPOSSIBLE || shares_file) {
             if (survey->impossible_keys < LOGGED_KEYS_MAX)
                 source_log_skipped(prefix, name,

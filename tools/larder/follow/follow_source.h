@@ -32,8 +32,10 @@ struct source_survey {
     struct name_claims *claims; /* The caller sets this. The survey replaces its claims. */
     struct buf *encrypted; /* The caller sets this. It gets encrypted objects' names, as lines. */
     bool has_encoded_encrypted; /* Some are left out, because rclone spells them differently. */
-    struct buf samples; /* The name of one object in each bucket, as lines. The caller frees it. */
-    struct key clash;   /* The first object that has the name of a folder, if `len` is not 0. */
+    /* The caller frees these two. */
+    struct buf samples;    /* The name of one object in each bucket, as lines. */
+    struct buf encrypting; /* A bucket with objects that have the store's key, or empty. */
+    struct key clash;      /* The first object that has the name of a folder, if `len` is not 0. */
 };
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and
