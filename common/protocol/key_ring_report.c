@@ -7,7 +7,7 @@ static void wire_report(struct wire *wire, struct key_ring_report *report)
 {
     wire_text(wire, "key_ring", &report->wrapped);
     wire_text(wire, "usable_ids", &report->usable_ids);
-    wire_bool(wire, "in_use", &report->is_in_use);
+    wire_text(wire, "obstacle", &report->obstacle);
 }
 
 void key_ring_report_write(struct buf *out, struct key_ring_report report)

@@ -13,7 +13,7 @@ struct json;
 struct key_ring_report {
     const char *wrapped;    /* The stored ring, or "" if there is none. */
     const char *usable_ids; /* key_ring_list_ids() of the keys that the master has. */
-    bool is_in_use;         /* The store has begun to encrypt with its key, and still can. */
+    const char *obstacle;   /* Why the store cannot protect keys, or "" if it can. */
 };
 
 void key_ring_report_write(struct buf *out, struct key_ring_report report);

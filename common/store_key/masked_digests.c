@@ -93,7 +93,7 @@ static bool toggle(struct mask mask, const char *alphabet, char *text, size_t le
         if (i % sizeof stream == 0 && !crypto_digest(CRYPTO_SHA512, &mask, sizeof mask, stream))
             return false;
 
-        const char *digit = memchr(alphabet, text[i], size);
+        const char *digit = text[i] ? strchr(alphabet, text[i]) : NULL;
         if (digit)
             text[i] =
                 alphabet[((size_t)(digit - alphabet) ^ stream[i % sizeof stream]) & (size - 1)];
@@ -111,13 +111,53 @@ static bool toggle_checksum(struct mask mask, char *text, size_t len)
 static void toggle_etag(struct mask mask, struct buf *lines)
 {
     size_t len;
-    const char *etag = stored_headers_find(buf_text(lines), STORED_MULTIPART, &len);
+    const char *etag = lines->len ? stored_headers_find(lines->data, STORED_MULTIPART, &len) : NULL;
     mask.field = 'J';
     if (etag && len >= MD5_HEX)
         (void)toggle(mask, "0123456789abcdef", lines->data + (etag - lines->data), MD5_HEX);
 }
 
+/* Adds the key stream to each half of a stamp that is a number, or subtracts it. An object's stamps
+ * differ by known sums, so two of them would reveal bits of each other under an XOR. */
+static void shift_stamp(struct mask mask, char *stamp, int sign)
+{
+    enum { DIGITS = IMPORT_STAMP_LENGTH / 2, BYTES = DIGITS / 2 };
+    unsigned char stream[SHA512_SIZE], number[BYTES];
+    char shifted[DIGITS + 1];
+    mask.field = 'I';
+    mask.block = 0;
+    if (!crypto_digest(CRYPTO_SHA512, &mask, sizeof mask, stream))
+        return;
+
+    for (size_t half = 0; half < 2; half++) {
+        if (!hex_decode(number, stamp + half * DIGITS, BYTES))
+            continue;
+
+        int carry = 0;
+        for (size_t i = BYTES; i--;) {
+            int sum = number[i] + sign * stream[half * BYTES + i] + carry;
+            number[i] = (unsigned char)sum;
+            carry = (sum - number[i]) / 256;
+        }
+        hex_encode(shifted, number, BYTES);
+        memcpy(stamp + half * DIGITS, shifted, DIGITS);
+    }
+}
+
+static void copy_stamp(const char *lines, const char *stamp, char *to, int sign)
+{
+    struct mask mask;
+    memcpy(to, stamp, IMPORT_STAMP_LENGTH);
+    if (find_mask(lines, &mask))
+        shift_stamp(mask, to, sign);
+}
+
 /* --- Storing --- */
+
+void masked_digests_hide_stamp(const char *lines, const char *stamp, char to[IMPORT_STAMP_LENGTH])
+{
+    copy_stamp(lines, stamp, to, 1);
+}
 
 static bool format_masked(struct buf *value, struct mask mask, const char *md5,
                           const struct checksum_value *checksum, const char *parts)
@@ -162,6 +202,19 @@ void masked_digests_hide_etag(struct buf *lines)
 
 /* --- Showing --- */
 
+void masked_digests_show_stamp(const char *lines, const char *stamp, char to[IMPORT_STAMP_LENGTH])
+{
+    copy_stamp(lines, stamp, to, -1);
+}
+
+static void unmask_stamp(struct mask mask, struct buf *lines)
+{
+    size_t len;
+    const char *stamp = lines->len ? stored_headers_find(lines->data, IMPORT_STAMP, &len) : NULL;
+    if (stamp && len == IMPORT_STAMP_LENGTH)
+        shift_stamp(mask, lines->data + (stamp - lines->data), -1);
+}
+
 /* Takes the MD5 from the masked text, and appends the checksum's usual line. */
 static void unmask_line(struct client_meta *shown, struct mask mask, const char *masked, size_t len)
 {
@@ -202,6 +255,7 @@ struct client_meta client_meta_of(const struct meta *stored, const char *md5)
     }
 
     toggle_etag(mask, &shown.lines);
+    unmask_stamp(mask, &shown.lines);
     shown.meta.headers = buf_text(&shown.lines);
     return shown;
 }

@@ -5,6 +5,7 @@
  *
  *   Larder-Checksum: ~TEXT    TEXT is the MD5, a space, and the usual value; either may be empty
  *   Larder-Joined: ...        the digits of the ETag's MD5 are masked
+ *   Larder-Import: ...        so is the stamp, which has digests of the ETag (import_stamp.h)
  *
  * The functions take the keys from the ring of the process, and may run on any thread.
  */
@@ -14,6 +15,7 @@
 #include "common/base/hashes/md5.h"
 #include "common/base/status.h"
 #include "common/encryption/cipher_label.h"
+#include "common/format/objects/import_stamp.h"
 #include "common/format/objects/meta.h"
 
 struct checksum_value;
@@ -36,6 +38,11 @@ void masked_digests_add(struct buf *lines, const char *md5, const struct checksu
                         const char *parts, bool is_for_index);
 /* Masks the ETag of a multipart object. Call it once. */
 void masked_digests_hide_etag(struct buf *lines);
+
+/* These two copy an import's stamp. If the object with these stored headers has the store's key,
+ * they mask it or unmask it. */
+void masked_digests_hide_stamp(const char *lines, const char *stamp, char to[IMPORT_STAMP_LENGTH]);
+void masked_digests_show_stamp(const char *lines, const char *stamp, char to[IMPORT_STAMP_LENGTH]);
 
 /* An object's metadata and MD5 as clients see them. The MD5 is "" if it is unknown. */
 struct client_meta {

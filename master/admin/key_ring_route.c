@@ -18,11 +18,12 @@ void key_ring_route_show(struct worker *worker, struct http_request *req,
                          key_ring_responder *respond)
 {
     const struct master *master = worker->master;
-    SCOPED_BUF out = {}, ids = {};
+    SCOPED_BUF out = {}, ids = {}, obstacle = {};
+    (void)store_key_examine(master, &obstacle);
     key_ring_list_ids(key_ring_of_process(), &ids);
     key_ring_report_write(&out, (struct key_ring_report){.wrapped = stored_key_ring_text(master),
                                                          .usable_ids = buf_text(&ids),
-                                                         .is_in_use = store_key_is_in_use(master)});
+                                                         .obstacle = buf_text(&obstacle)});
     respond(req, &out);
 }
 

@@ -17,7 +17,7 @@ struct record_view;
 struct catalog_entry *catalog_add_entry(struct catalog *page, const char *key, size_t len,
                                         bool folder);
 /* Sets the entry's size, time and ETag. */
-void catalog_describe(struct catalog_entry *entry, const struct meta *meta, const char *md5);
+void catalog_describe(struct catalog_entry *entry, const struct meta *stored, const char *md5);
 /* Describes the record at the cursor `keys`, if the cursor `metas` finds its metadata. `scratch` is
  * overwritten. */
 void catalog_read_metadata(const struct index_cursor *keys, struct index_cursor *metas,

@@ -20,6 +20,7 @@
 #include "common/format/objects/properties.h"
 #include "common/format/objects/stored_headers.h"
 #include "common/format/objects/tags.h"
+#include "common/store_key/masked_digests.h"
 #include "master/buckets/object_lock.h"
 #include "master/context.h"
 #include "master/index/clock.h"
@@ -201,10 +202,13 @@ static enum status choose_stamp(struct sidecar_edit *sidecar, const char **stamp
     const char *reads_as_unset = strcmp(op->name, PROPERTY_TAGS) ? "OFF" : TAGS_LOST;
     if (!value || text_equals(value, len, reads_as_unset))
         len = 0;
+    char shown[IMPORT_STAMP_LENGTH];
+    masked_digests_show_stamp(headers, old, shown);
     (void)snprintf(condition, sizeof condition, "%016" PRIx64,
-                   import_stamp_condition(old, len ? value : "", len));
+                   import_stamp_condition(shown, len ? value : "", len));
 
-    *stamp = op->import;
+    masked_digests_hide_stamp(headers, op->import, sidecar->stamp);
+    *stamp = sidecar->stamp;
     return strcmp(op->import + IMPORT_STAMP_LENGTH, condition) ? ST_CONDITION : ST_OK;
 }
 

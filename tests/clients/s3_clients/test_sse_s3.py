@@ -4,6 +4,7 @@ import pathlib
 
 from access import Secret
 from client_store import CA, MIB, ClientTest, Store, random_bytes
+from kinds import set_tags
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio
 from s3 import PART, etag, joined_etag, text, texts
 from s3_stores import DEFAULT_ENCRYPTION
@@ -11,6 +12,7 @@ from store_keys import AES256, bytes_below
 from supervised import Endpoint
 
 FILES = {"empty": b"", "a small+one": random_bytes(100), "large": random_bytes(17 * MIB)}
+KMS = {"MINIO_KMS_SECRET_KEY": "test:" + "A" * 43 + "="}
 
 
 class EncryptingStore(Store):
@@ -83,15 +85,26 @@ class Clients(ClientTest):
         self.run_client(*mc, "cp", "--recursive", f"store/{self.bucket}/", "down/")
         self.assert_round_trip()
 
-    def test_minio_gives_the_same_responses_and_its_objects_stay_encrypted(self):
-        minio = Minio(self, MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=")
+    def test_minio_gives_the_same_responses(self):
+        minio = Minio(self, **KMS)
         self.assertEqual(self.observe(self.s3, "/compared"), self.observe(minio.s3, "/compared"))
 
+    def test_an_imported_object_stays_encrypted(self):
+        minio = Minio(self, **KMS)
         self.expect(minio.s3.put("/imported"), 200)
         self.expect(minio.s3.put("/imported/large", FILES["large"], AES256), 200)
-        self.cluster.run_larder("import", minio.url, "imported", variables={
-            "AWS_ACCESS_KEY_ID": ROOT_USER, "AWS_SECRET_ACCESS_KEY": ROOT_PASSWORD, "LARDER_TLS_CA": CA.cert,
-            "LARDER_ACCESS_KEY": self.cluster.account[0], "LARDER_SECRET_KEY": self.cluster.account[1]})
+        variables = {"AWS_ACCESS_KEY_ID": ROOT_USER, "AWS_SECRET_ACCESS_KEY": ROOT_PASSWORD,
+                     "LARDER_ACCESS_KEY": self.cluster.account[0],
+                     "LARDER_SECRET_KEY": self.cluster.account[1], "LARDER_TLS_CA": CA.cert}
+
+        # Later runs recognize the object by its masked stamp, and change only its tags.
+        times = set()
+        for number in "1", "2", "3":
+            self.expect(set_tags(minio.s3, "/imported/large", {"run": number}), 200)
+            self.cluster.run_larder("import", minio.url, "imported", variables=variables)
+            self.assertEqual(text(self.s3.get("/imported/large", tagging=""), "TagSet/Tag/Value"), number)
+            times.add(text(self.s3.get("/imported"), "Contents/LastModified"))
+        self.assertEqual(len(times), 1)
 
         response = self.s3.get("/imported/large")
         self.assertEqual((response.body, response.headers["etag"]), (FILES["large"], etag(FILES["large"])))

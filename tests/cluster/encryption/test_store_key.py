@@ -1,9 +1,11 @@
 """A store with a strong root password, and with its secrets off the data disks, encrypts with its own key."""
 import os
+import shutil
 
 from client_keys import encryption_that_blocks
 from command_runner import ANY
 from harness import file_path, md5
+from namespaces import NetworkTest
 from offsite_copies import tree_below
 from offsite_drill import needs_rclone, new_directory
 from s3 import MIB, PART, S3Test, b64, etag, joined_etag, text, texts
@@ -13,6 +15,7 @@ from store_secrets import write_secret
 from supervised import ServerTest, wipe
 
 OTHER_PASSWORD = "the-password-of-another-store"
+RCLONE_MD5 = {"x-amz-meta-md5chksum": "a value that a restore must keep"}
 
 
 class StoreKeyTest(S3Test, ServerTest):
@@ -36,7 +39,7 @@ class StoreKeyTest(S3Test, ServerTest):
 
     def put_every_kind(self):
         """Returns the ETag of each object."""
-        self.put("/safe/small", 100)
+        self.put("/safe/small", 100, RCLONE_MD5)
         self.put("/safe/frames", MIB + 7)
         self.ok(self.s3.put("/other"))
         self.put("/other/on-request", 100, AES256)
@@ -61,10 +64,12 @@ class StoreKeyTest(S3Test, ServerTest):
                 listed[f"{bucket}/{name}"] = int(size), tag
         self.assertEqual(listed, {key: (len(self.stored[key]), etags[key]) for key in etags})
 
+        self.assertLessEqual(RCLONE_MD5.items(), self.s3.head("/safe/small").headers.items())
         for key, content in self.stored.items():
             self.assert_object(key, content, AES256 | {"etag": etags[key]})
             self.assertEqual(self.expect(self.s3.get(key, {"range": "bytes=5-9"}), 206).body, content[5:10])
             self.assertEqual(md5(self.expect(self.server.request("GET", key), 200).body), md5(content))
+            self.assertEqual(md5(self.server.run_larder("get", key).stdout_bytes), md5(content))
 
     def assert_hidden(self, *directories):
         found = bytes_below(*directories)
@@ -126,6 +131,13 @@ class Requests(StoreKeyTest):
         self.assert_object("/safe/older", content, AES256 | {"etag": etag(content)})
         self.server.until("the plain text is gone", lambda: content not in bytes_below(self.server / "b"))
 
+    def test_the_default_does_not_make_a_move_onto_itself_succeed(self):
+        """`s3cmd mv` would go on to delete the object."""
+        self.start_site().larder("put", "safe/older", "-", data="older")
+        self.site.larder("bucket", "safe", "--encrypt")
+
+        self.assert_s3_error(self.s3.copy("/safe/older", "/safe/older"), 400, "InvalidRequest")
+
     def test_the_default_leaves_a_block_on_client_keys_alone(self):
         self.start_encrypting()
         self.ok(self.s3.put("/safe", encryption_that_blocks(b"SSE-C"), encryption=""))
@@ -139,12 +151,13 @@ class Requests(StoreKeyTest):
     def test_a_mirror_gets_the_plain_text_only_on_request(self):
         self.start_encrypting()
         self.put("/safe/small", 100)
+        self.site.larder("bucket", "safe", "--encrypt", "off")  # The object stays encrypted.
         self.site.env["SSL_CERT_FILE"] = self.server.settings["tls-ca"]
         self.site.define_remote("store", self.s3)
         mirror = new_directory(self)
         follow = "follow", "--once", "--master", self.server.url, "store:", mirror
 
-        self.assertIn("the bucket safe has default encryption",
+        self.assertIn("encrypts objects in the bucket safe",
                       self.site.larder(*follow, exit_status=2))
         self.assertFalse((mirror / "safe").exists())
 
@@ -173,6 +186,12 @@ class Refusals(StoreKeyTest):
         self.server.restart("a", "b", "--secrets-dir", "system")
         self.assert_cannot_encrypt("larder secrets replace")
 
+        # Only the first change must be a replacement.
+        for prefix in "larder-new-ca:", "":
+            write_secret(self.server, prefix=prefix)
+            self.server.restart("a", "b", "--secret", "secret")
+            self.server.until("the store encrypts", lambda: self.s3.put("/safe/x", b"x", AES256).status == 200)
+
     def test_a_store_that_encrypts_refuses_what_would_expose_its_key(self):
         self.start_encrypting()
         rotation = "key", "add", ROOT[0], "--rotate", "--import-secret", "-"
@@ -182,6 +201,22 @@ class Refusals(StoreKeyTest):
         self.assert_refused(self.server, ["a", "b", "--secrets-dir="], "cannot drop --secrets-dir", status=2)
         self.site.password_file.write_text("short-password")
         self.assert_refused(self.server, ["a", "b"], "at least 16 characters", status=2)
+
+
+class Joining(NetworkTest):
+    def test_a_machine_must_keep_the_secrets_off_its_disks(self):
+        first, second = self.host(), self.host()
+        (first / "password").write_text(ROOT[1])
+        first.start("a", "--listen", "0.0.0.0", "--secrets-dir", "system", "--root-user", ROOT[0],
+                    "--root-password-file", "password")
+        first.run_larder("bucket", "safe", "--create", "--encrypt")
+        shutil.copy(first / "system/security/token", second / "token")
+
+        self.assert_refused(second, ["--token", "token", "a"], "would reveal the key")
+
+        second.start("--token", "token", "a", "--secrets-dir", "system")
+        files = second / "a/key-ring", second / "a/secrets.enc"
+        second.until("the root password opens the key there", lambda: all(map(os.path.exists, files)))
 
 
 class LostKeys(StoreKeyTest):
@@ -217,6 +252,19 @@ class LostKeys(StoreKeyTest):
 
         self.server.until("the object is served", lambda: self.s3.get("/safe/small").status == 200)
         self.assert_object("/safe/small", self.stored["/safe/small"])
+
+    def test_a_former_root_password_that_turns_up_later_brings_the_key_back(self):
+        self.lose_the_secrets()
+        self.site.password_file.write_text(OTHER_PASSWORD)
+        self.server.start("a", "b", "--secret", "secret", "--allow-loss")
+        self.site.larder("key", "discard", "--force")
+        self.server.until("the object is refused", lambda: self.site.s3.get("/safe/small").status == 503)
+
+        self.site.password_file.write_text(ROOT[1])
+        self.server.restart("a", "b", "--secret", "secret")
+
+        self.server.until("the object is served", lambda: self.s3.get("/safe/small").status == 200)
+        self.assertEqual(list(self.server.top.glob("*/secrets.enc.unopened")), [])
 
     def test_a_missing_key_is_named_and_can_return(self):
         self.lose_the_secrets()
@@ -256,7 +304,7 @@ class LostKeys(StoreKeyTest):
 
 
 class Backups(StoreKeyTest):
-    def back_up_and_lose_the_store(self):
+    def back_up_and_lose_the_store(self, **new_site):
         self.start_encrypting()
         self.etags = self.put_every_kind()
         self.target = new_directory(self) / "copy"
@@ -267,7 +315,7 @@ class Backups(StoreKeyTest):
         self.password_file = new_directory(self) / "password"
         self.password_file.write_text(ROOT[1])
         stored = self.stored
-        self.start_site(OTHER_PASSWORD)
+        self.start_site(OTHER_PASSWORD, **new_site)
         self.stored = stored
 
     def restore(self, *options, **how):
@@ -290,6 +338,14 @@ class Backups(StoreKeyTest):
         wipe(self.server / "a")
         self.server.start("a", "b", "--replace", "a")
         self.assert_served(self.etags)
+
+    def test_a_store_whose_disks_would_reveal_the_key_does_not_get_it(self):
+        self.back_up_and_lose_the_store(options=[])
+
+        output = self.restore("--root-password-file", self.password_file, exit_status=1)
+
+        self.assertIn("this store could not protect it", output)
+        self.assertFalse((self.server / "a/key-ring").exists())
 
     def test_a_restore_without_the_key_says_so_and_fails(self):
         self.back_up_and_lose_the_store()

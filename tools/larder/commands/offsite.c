@@ -160,7 +160,7 @@ int offsite_run(int argc, char **argv)
         {"root-password-file", 0, OPTION_TEXT, &o.root_password_file, 0, 0, NULL, "FILE",
          "file with the copied store's root password, which opens its access keys, settings and "
          "encrypted objects "
-         "(default: try this store's password, and then ask)"},
+         "(default: try the password of the store that is restored into, and then ask)"},
         {"without-keys", 0, OPTION_FLAG, &o.without_keys, 0, 0, NULL, NULL,
          "restore neither the access keys, nor the store's own settings, nor its encryption key"},
         {"without-tags", 0, OPTION_FLAG, &o.without_tags, 0, 0, NULL, NULL,

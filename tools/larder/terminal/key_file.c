@@ -67,7 +67,8 @@ bool key_file_read(struct client_key *key, const char *path)
         output_file_error("could not read the key file", path, strerror(errno));
     else if (!key_file_parse(key, content, len))
         output_file_error("found no key in", path,
-                          "it must contain 32 bytes, either raw, in base64 or in hex");
+                          "it must contain 32 bytes, either raw, in base64 or in hex. A root "
+                          "password needs --dir");
 
     if (file)
         (void)fclose(file);

@@ -124,6 +124,26 @@ TEST(only_the_key_shows_an_objects_digests)
     ck_assert_ptr_null(store_key_why_missing(&meta));
 }
 
+TEST(an_imports_stamp_is_masked_and_returns)
+{
+    static const struct {
+        const char *name, *stamp;
+    } rows[] = {{"zeros", "00000000000000000000000000000000"},
+                {"a carry in every byte", "ffffffffffffffffffffffffffffffff"},
+                {"a disowned stamp", "0123456789abcdef----------------"}};
+    SCOPED_BUF lines = {};
+    struct meta meta = describe(&lines, add_letter(key_ring_of_process(), 'a'));
+
+    FOR_EACH (row, rows) {
+        char hidden[IMPORT_STAMP_LENGTH], shown[IMPORT_STAMP_LENGTH];
+        masked_digests_hide_stamp(meta.headers, row->stamp, hidden);
+        masked_digests_show_stamp(meta.headers, hidden, shown);
+
+        ck_row(memcmp(hidden, row->stamp, sizeof hidden / 2) != 0);
+        ck_row(memcmp(shown, row->stamp, sizeof shown) == 0);
+    }
+}
+
 TEST(an_object_without_its_key_shows_no_md5)
 {
     struct key_ring other = {};

@@ -333,7 +333,7 @@ bool plain_tree_write(struct source *source)
     const char *obstacle = saved_ring_open(source, &source->needed_keys, NULL);
     if (obstacle)
         say("The objects that the store has encrypted will not be written. Their key cannot be "
-            "opened, because %s. Use --root-password-file.\n",
+            "opened, because %s.\n",
             obstacle);
 
     if (options->dry_run) {

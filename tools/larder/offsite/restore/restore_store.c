@@ -196,8 +196,8 @@ static struct json *call_key_ring(struct restore_store *restore, const struct bu
     return report;
 }
 
-/* Returns NULL, or why the store cannot get the keys that it lacks. */
-static const char *find_ring(struct restore_store *restore, struct source *source)
+/* Returns NULL, or why the store cannot get the keys that it lacks, which may be in `text`. */
+static const char *find_ring(struct restore_store *restore, struct source *source, struct buf *text)
 {
     /* The copied store itself normally has them, and a token cannot find out more. */
     const struct chosen_state *chosen = &source->chosen;
@@ -214,6 +214,14 @@ static const char *find_ring(struct restore_store *restore, struct source *sourc
 
     if (restore->options->without_keys)
         return "--without-keys leaves it out";
+    if (*key_ring_report_read(report).obstacle) {
+        buf_addf(
+            text,
+            "this store could not protect it: %s. You can also restore plain files with --to DIR",
+            key_ring_report_read(report).obstacle);
+        return text->data;
+    }
+
     obstacle = saved_ring_open(source, &source->needed_keys, restore->settings.dir);
     restore->merges_ring = !obstacle;
     return obstacle;
@@ -221,10 +229,12 @@ static const char *find_ring(struct restore_store *restore, struct source *sourc
 
 void restore_store_plan_ring(struct restore_store *restore, struct source *source)
 {
-    const char *obstacle = source->needed_keys.len ? find_ring(restore, source) : NULL;
+    SCOPED_BUF text = {};
+    const char *obstacle = source->needed_keys.len ? find_ring(restore, source, &text) : NULL;
     if (obstacle)
-        say("The objects that the copied store has encrypted will not return unless this store has "
-            "their key, which cannot be restored, because %s.\n",
+        say("The objects that the copied store has encrypted will not return without their key. "
+            "That "
+            "key cannot be restored, because %s.\n",
             obstacle);
     else if (restore->merges_ring)
         say("Add the keys of the copy's encrypted objects to this store.\n");

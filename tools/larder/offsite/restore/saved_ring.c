@@ -29,6 +29,9 @@ static const char *open_night(const struct json *store, const char *password_fil
     if (!why)
         saved_ring_add(keys.content.key_ring);
     store_keys_free(&keys);
+    if (why && !password_file)
+        return "that needs the root password that the copied store had in its last night. Give it "
+               "with --root-password-file FILE";
     return why;
 }
 

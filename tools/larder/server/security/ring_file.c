@@ -2,6 +2,7 @@
 #include "tools/larder/server/security/ring_file.h"
 
 #include <fcntl.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,13 +30,12 @@
 
 enum { RETRY_MS = 60 * 1000 };
 
-/* Returns a disk in use that has the file, or NULL. */
-static const struct disk *find_file(const struct membership *members)
+static bool has_file(const struct membership *members)
 {
     for (size_t i = 0; i < members->disk_count; i++)
         if (directories_uses(&members->disks[i]) && files_exist(&members->disks[i], RING_FILE))
-            return &members->disks[i];
-    return NULL;
+            return true;
+    return false;
 }
 
 /* Adds the key of the cluster secret in `content`, and the wrapped keys that this secret opens.
@@ -50,31 +50,34 @@ static size_t open_with(struct key_ring *ring, const char *wrapped, const struct
     return key_ring_unwrap(ring, wrapped, &secret);
 }
 
-/* Does the same with the secrets in a COPY_FILE. Returns whether the password opens that. */
-static bool open_with_password(struct key_ring *ring, const char *wrapped, const struct buf *file,
-                               const char *password)
+/* Does the same with the secrets in a disk's copies. Returns whether the password opens any. */
+static bool open_copies(struct key_ring *ring, const char *wrapped, const struct disk *disk,
+                        const char *password)
 {
-    SCOPED_BUF content = {};
-    struct secrets_copy copy = {};
-    bool is_open =
-        secrets_copy_decrypt(file, password, &content) && secrets_copy_parse(&copy, &content);
-    if (is_open) {
-        (void)open_with(ring, wrapped, &copy.token.secret);
-        (void)open_with(ring, wrapped, &copy.previous_secret);
+    static const char *const names[] = {COPY_FILE, UNOPENED_COPY_FILE};
+    bool is_open = false;
+    for (size_t i = 0; i < countof(names); i++) {
+        SCOPED_BUF file = {}, content = {};
+        struct secrets_copy copy = {};
+        if (secrets_copy_read(disk, names[i], &file) &&
+            secrets_copy_decrypt(&file, password, &content) &&
+            secrets_copy_parse(&copy, &content)) {
+            (void)open_with(ring, wrapped, &copy.token.secret);
+            (void)open_with(ring, wrapped, &copy.previous_secret);
+            is_open = true;
+        }
+        secrets_copy_free(&copy);
     }
-
-    secrets_copy_free(&copy);
     return is_open;
 }
 
 /* --- Refusals --- */
 
-/* A machine that has never had a secrets directory can have a ring only from a restore. */
 bool ring_file_check(const struct machine *machine)
 {
     const struct membership *members = machine->members;
     const struct root_key *root = &machine->root_key;
-    if (!members->secrets_at[0] || !find_file(members))
+    if (!members->secrets_at[0] || !has_file(members))
         return true;
 
     if (!members->settings[SETTING_SECRETS_DIR][0]) {
@@ -96,11 +99,22 @@ bool ring_file_check(const struct machine *machine)
 
 bool ring_file_check_join(struct machine *machine)
 {
-    if (machine->members->settings[SETTING_SECRETS_DIR][0])
+    if (machine->members->settings[SETTING_SECRETS_DIR][0] || !machine->token.secret.len)
         return true;
 
-    SCOPED_JSON *json = master_client_get(machine, ROUTE_KEY_RING);
-    if (!key_ring_report_read(json).is_in_use)
+    size_t len;
+    int status =
+        master_client_send(machine, machine->master, "GET", ROUTE_KEY_RING, NULL, MASTER_GET_MS);
+    if (!status || status == 503) {
+        output_error("cannot join the store, because its master does not say whether it has "
+                     "encrypted objects: %s. Try again later",
+                     master_client_why(machine));
+        return false;
+    }
+
+    const char *body = master_client_body(machine, &len);
+    SCOPED_JSON *json = json_parse(body, len, NULL);
+    if (!*key_ring_report_read(json).wrapped)
         return true;
 
     output_error("cannot join the store, because this machine's data disks would reveal the key of "
@@ -117,6 +131,12 @@ static bool is_exposed(const struct machine *machine)
     char present[FINGERPRINT_LENGTH + 1];
     return *exposed && (revocations_find_request(secret) != CA_REPLACED ||
                         !revocations_fingerprint(secret, present) || !strcmp(present, exposed));
+}
+
+void ring_file_note_replacement(struct machine *machine)
+{
+    if (!is_exposed(machine))
+        machine->members->exposed_secret[0] = '\0';
 }
 
 enum roster_secrets ring_file_judge_secrets(const struct machine *machine)
@@ -160,18 +180,40 @@ static bool wrap(struct machine *machine, const struct buf *lines)
     return true;
 }
 
-/* A start with lost secrets and a new cluster secret is about to replace the disks' COPY_FILE. */
+static bool lacks_key(const struct machine *machine, const struct buf *lines)
+{
+    char id[STORE_KEY_ID_TEXT];
+    return key_ring_find_missing(machine->ring_file.keys, buf_text(lines), id);
+}
+
+/* Looks for the missing keys in the disks' copies of the secrets. */
 static void rescue_keys(const struct machine *machine, const struct buf *lines)
 {
     const struct membership *members = machine->members;
     const struct root_key *root = &machine->root_key;
-    for (size_t i = 0; root->name && i < members->disk_count; i++) {
+    for (size_t i = 0; root->name && i < members->disk_count && lacks_key(machine, lines); i++)
+        (void)open_copies(machine->ring_file.keys, lines->data, &members->disks[i],
+                          buf_text(&root->secret));
+}
+
+/* This start will replace each COPY_FILE, which a former password may still open one day. */
+static bool keep_unopened_copies(const struct machine *machine, bool is_needed)
+{
+    const struct membership *members = machine->members;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
         SCOPED_BUF file = {};
-        if (secrets_copy_read(&members->disks[i], COPY_FILE, &file) &&
-            open_with_password(machine->ring_file.keys, lines->data, &file,
-                               buf_text(&root->secret)))
-            return;
+        if (!directories_uses(disk) || files_exist(disk, UNOPENED_COPY_FILE) == is_needed)
+            continue;
+
+        if (!is_needed)
+            (void)secrets_copy_write(disk, UNOPENED_COPY_FILE, NULL);
+        else if (secrets_copy_read(disk, COPY_FILE, &file) &&
+                 !secrets_copy_is_of(&file, &machine->token.secret) &&
+                 !secrets_copy_write(disk, UNOPENED_COPY_FILE, &file))
+            return false;
     }
+    return true;
 }
 
 /* Another machine may have the keys. After --allow-loss, the file has a key that the present secret
@@ -211,22 +253,24 @@ bool ring_file_prepare(struct machine *machine, const struct buf *last_secret)
     size_t opened = open_with(keys, lines.data, &machine->token.secret);
     opened += open_with(keys, lines.data, last_secret);
     opened += open_with(keys, lines.data, &previous);
-    if (!opened)
-        rescue_keys(machine, &lines);
+    rescue_keys(machine, &lines);
     if (!opened && !may_do_without(machine, &lines))
+        return false;
+    if (lacks_key(machine, &lines) && !keep_unopened_copies(machine, true))
         return false;
 
     /* A full disk must not keep the store from starting. The master has the previous secret too. */
-    if (wrap(machine, &lines))
-        (void)write_disks(machine);
+    if (wrap(machine, &lines) && write_disks(machine) && !lacks_key(machine, &lines))
+        (void)keep_unopened_copies(machine, false);
     return true;
 }
 
 /* A ring that appears later is in the index already, and a new option would restart the master. */
 void ring_file_add_options(const struct machine *machine, struct child *child)
 {
-    const struct disk *disk = machine->ring_file.was_found ? find_file(machine->members) : NULL;
-    if (disk)
+    SCOPED_BUF text = {};
+    const struct disk *disk = directories_home(machine);
+    if (machine->ring_file.was_found && disk && files_read(disk, RING_FILE, &text))
         child_add(child, "--key-ring=%s/" RING_FILE, disk->path);
 }
 
@@ -302,7 +346,7 @@ bool ring_file_open_directory(const char *dir, const char *password, struct key_
     /* The cluster secret's own key needs no file. */
     buf_addf(&path, "%s/" RING_FILE, dir);
     (void)durable_read(AT_FDCWD, path.data, &wrapped);
-    if (open_with_password(ring, buf_text(&wrapped), &file, password))
+    if (open_copies(ring, buf_text(&wrapped), &disk, password))
         return true;
 
     output_error("the password does not open %s/" COPY_FILE ". Give the root password that the "

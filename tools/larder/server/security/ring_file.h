@@ -34,6 +34,8 @@ struct ring_file {
 void ring_file_add_options(const struct machine *machine, struct child *child);
 /* Exchanges keys with the store. Call it every second or so. */
 void ring_file_sync(struct machine *machine);
+/* Forgets that the data disks have had the secrets, once those have been replaced. */
+void ring_file_note_replacement(struct machine *machine);
 /* Returns what the machine says about its secrets in the roster. */
 enum roster_secrets ring_file_judge_secrets(const struct machine *machine);
 void ring_file_free(struct ring_file *file);

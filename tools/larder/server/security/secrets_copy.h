@@ -15,6 +15,8 @@
 #define COPY_FILE "secrets.enc"
 /* While `larder secrets replace` changes the root password, the former password opens this file. */
 #define FORMER_COPY_FILE COPY_FILE ".former"
+/* A copy whose cluster secret the store has lost, and that encrypted objects need (ring_file.h). */
+#define UNOPENED_COPY_FILE COPY_FILE ".unopened"
 
 struct secrets_copy {
     struct token token;         /* It has no roster and no volumes. */
@@ -36,7 +38,7 @@ void secrets_copy_free(struct secrets_copy *copy); /* Leaves a zeroed struct. */
 /* Returns whether the file's heading names this cluster secret. */
 [[nodiscard]] bool secrets_copy_is_of(const struct buf *file, const struct buf *secret);
 
-/* In the following functions, `name` is COPY_FILE or FORMER_COPY_FILE. */
+/* In the following functions, `name` is one of the three names above. */
 
 /* Replaces the content of `file`. Returns false unless the disk has a file with a heading. */
 [[nodiscard]] bool secrets_copy_read(const struct disk *disk, const char *name, struct buf *file);

@@ -678,6 +678,7 @@ bool security_prepare(struct machine *machine)
 
     if (ok) {
         copy_keeper_begin(machine);
+        ring_file_note_replacement(machine);
         directories_save(machine);
         security_refresh(machine);
         client_conf_write(machine);
