@@ -190,7 +190,7 @@ class Refusals(StoreKeyTest):
         for prefix in "larder-new-ca:", "":
             write_secret(self.server, prefix=prefix)
             self.server.restart("a", "b", "--secret", "secret")
-            self.server.until("the store encrypts", lambda: self.s3.put("/safe/x", b"x", AES256).status == 200)
+            self.server.until("it encrypts", lambda: self.s3.put("/safe/x", b"x", AES256).status == 200)
 
     def test_a_store_that_encrypts_refuses_what_would_expose_its_key(self):
         self.start_encrypting()

@@ -557,7 +557,7 @@ int bucket_run(int argc, char **argv)
         FIELD_OPTION(BUCKET_PUBLIC, "on|off",
                      "let anyone download objects; without a value, it means 'on'"),
         FIELD_OPTION(BUCKET_ENCRYPT, "on|off",
-                     "encrypt new objects with the store's key; without a value, it means 'on'"),
+                     "encrypt new objects; without a value, it means 'on'"),
         FIELD_OPTION(BUCKET_CORS, "ORIGIN", "allow requests from pages of this origin"),
         FIELD_OPTION(BUCKET_QUOTA, "SIZE", "limit the bucket's size, such as 10G"),
         FIELD_OPTION(BUCKET_NOTIFY, "TARGET,...", "send events to these webhook targets"),

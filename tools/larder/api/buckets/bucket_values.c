@@ -293,7 +293,8 @@ static const char *effect_of(const struct bucket_values *values, enum bucket_fie
     case BUCKET_NOTIFY:
         return "An event is sent for every object that is created, deleted or expired.";
     case BUCKET_ENCRYPT:
-        return "New objects are encrypted, and existing ones stay as they are. Encrypted objects "
+        return "New objects are encrypted, and existing ones stay as they are. Objects with the "
+               "store's key "
                "are lost if you lose both the root password and the system disks.";
     case BUCKET_VERSIONING:
         return "Overwritten and deleted objects are kept as old versions.";
