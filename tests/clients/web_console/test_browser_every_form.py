@@ -44,11 +44,18 @@ if (box) box.checked = true;
 return form.querySelector("button.primary") ?? form.querySelector("button");"""
 
 # Sends what the first click of a double click sends. The browser never shows that response.
+# A job acts only in the round that its progress page sends, so that round is sent too.
 FIRST_CLICK = """const [button] = arguments;
 const fields = [...new FormData(button.form, button)];
 const body = new URLSearchParams(fields.map(([name, value]) => [name, value.replaceAll("\\n", "\\r\\n")]));
 const url = button.getAttribute("formaction") ?? button.form.getAttribute("action");
-return fetch(url, {method: "POST", body, redirect: "manual"}).then(response => response.status < 400);"""
+const send = (url, body) => fetch(url, {method: "POST", body, redirect: "manual"});
+return send(url, body).then(async response => {
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  const round = page.querySelector("[data-continue] form, form[data-continue]");
+  if (round) response = await send(round.getAttribute("action"), new URLSearchParams(new FormData(round)));
+  return response.status < 400;
+});"""
 
 HAS_LOADED = ("!window.isOld && document.readyState === 'complete' && "
               "!document.querySelector('[data-continue]')")

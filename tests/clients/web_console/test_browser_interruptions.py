@@ -78,7 +78,7 @@ class InterruptionTest(BrowserCase):
         self.browser.wait_for_text("1 uploaded")
 
     def test_a_rename_explains_a_restart_and_continues_after_the_sign_in(self):
-        names = [f"{number:02}" for number in range(25)]  # The first round renames 20 objects.
+        names = [f"{number:02}" for number in range(3)]
         for name in names:
             self.expect(self.s3.put("/docs/old/" + name, b"text"), 200)
         self.open("/rename?prefix=/docs/old/")
@@ -89,7 +89,8 @@ class InterruptionTest(BrowserCase):
                            window.fetch = async (...request) =>
                              overloads.pop() ?? pause.then(() => real(...request)); }"""})
         self.type("[name=name]", "new" + ENTER)
-        self.browser.wait_for_text("renamed so far")
+        self.browser.wait_for_text("0 objects renamed so far")
+        self.assertEqual(texts(self.s3.get("/docs", prefix="new/"), "Contents/Key"), [])
         self.browser.do("goog/cdp/execute", cmd="Page.removeScriptToEvaluateOnNewDocument", params=script)
 
         halves = "some objects are in /docs/new/, and the others are still in /docs/old/"
@@ -101,6 +102,7 @@ class InterruptionTest(BrowserCase):
         self.type("[name=access-key]", ROOT[0])
         self.browser.wait_for_text(halves)
         self.type("[name=secret-key]", ROOT[1] + ENTER)
+        self.browser.wait_for_text("It could not continue")
         self.click("#again button")
 
         self.browser.wait_for_text("Renamed.")

@@ -1,9 +1,11 @@
 """A bucket's settings in the console turn its default encryption on and off."""
+from access import Secret
 from console import Console
 from console_forms import form_in
 from console_user import User, text_of
 from harness import ClusterTest
 from s3 import endpoint_of, with_endpoint
+from store_keys import AES256, ROOT, STORE_KEY_OPTIONS
 
 PAGE = "/bucket?prefix=/payroll/"
 WARNING = ("Encrypts new objects with the store's key, unless larder relies on encrypted disks. Objects "
@@ -31,6 +33,18 @@ class EncryptionTest(ClusterTest):
 
         self.expect(self.open_settings().send(encrypt="off"), 303)
         self.assertEqual(self.open_settings()["encrypt"], "off")
+
+    def test_the_page_of_an_object_says_that_it_is_encrypted(self):
+        secret = Secret().options
+        cluster = self.new_cluster(**with_endpoint(*STORE_KEY_OPTIONS, *secret, volume_options=secret,
+                                                   volumes=1, subvolumes=1))
+        user, s3 = User(self.enterContext(Console(cluster))), endpoint_of(cluster.master, account=ROOT)
+        self.expect(s3.put("/payroll"), 200)
+        self.expect(s3.put("/payroll/plain", b"text"), 200)
+        self.expect(s3.put("/payroll/secret", b"text", AES256), 200)
+
+        self.assertIn("with the store's key", text_of(user.get("/object?key=/payroll/secret")))
+        self.assertNotIn("Encrypted", text_of(self.expect(user.get("/object?key=/payroll/plain"), 200)))
 
     def test_a_store_that_cannot_encrypt_says_why(self):
         self.start_store()

@@ -11,7 +11,7 @@ from console import Console
 from console_forms import form_in
 from console_user import User, text_of
 from harness import ClusterTest, fetch
-from s3 import endpoint_of, with_endpoint
+from s3 import endpoint_of, texts, with_endpoint
 
 SECRET = Secret().options
 ROOT = ("root", "root-secret")
@@ -190,6 +190,22 @@ class Entries(WorkCase):
                 self.assertEqual(editor["document"], "my <text>\n")
                 self.assertEqual({name: editor[name] for name in entries}, entries)
 
+    def test_an_edited_template_displaces_no_earlier_text(self):
+        self.create_bucket("texts")
+        for page, action in ("/policy", "/policy"), ("/bucket-policy?prefix=/texts/", "/bucket-policy"):
+            with self.subTest(page):
+                editor = self.open_form(page, action)
+                editor = self.form_of(editor.press("use=write", document="my, 'text'\n"), action)
+                edited = editor["document"] + "x"
+                editor = self.form_of(editor.press("use=read", document=edited), action)
+
+                editor = self.form_of(editor.press("use=own1"), action)
+                self.assertEqual(editor["document"], "my, 'text'\n")
+
+                editor = self.form_of(editor.press("use=read"), action)
+                kept = [self.form_of(editor.press(f"use=own{n}"), action)["document"] for n in (1, 2)]
+                self.assertEqual(kept, [edited, "my, 'text'\n"])
+
     def test_a_policy_stays_indented_even_if_it_fits_only_without_that(self):
         resources = [f'arn:aws:s3:::a/{number},"{{[:' for number in range(600)]
         document = policy("", Resource=resources)
@@ -213,6 +229,52 @@ class Entries(WorkCase):
                 page = self.root.get(deleted.headers["location"])
                 self.assertIn("First page", text_of(page))
                 self.assertNotIn("id='key:/pages/100'", page.body.decode())
+
+
+class Jobs(WorkCase):
+    def begin_jobs(self, bucket):
+        """Returns the forms on the progress pages of three jobs, as a browser with scripts gets them."""
+        self.create_bucket(bucket, "renamed/a", "deleted/a", "selected/a")
+        selection = self.root.post("/delete-selected", prefix=f"/{bucket}/selected/", object="a")
+        forms = [(self.open_form(f"/rename?prefix=/{bucket}/renamed/", "/rename"), {"name": "new"}),
+                 (self.open_form(f"/delete?prefix=/{bucket}/deleted/", "/delete"), {}),
+                 (self.form_of(selection, "/delete-selected"), {})]
+        return [self.form_of(form.send(**typed, **{"show-progress": ""}), form.action.split("?")[0])
+                for form, typed in forms]
+
+    def keys_in(self, bucket):
+        return texts(self.s3.get("/" + bucket), "Contents/Key")
+
+    def expect_warning(self, page):
+        self.assertIn("may be only partly done", text_of(page))
+        self.assertNotIn("Nothing was changed", text_of(page))
+
+    def test_the_progress_appears_before_anything_is_changed(self):
+        jobs = self.begin_jobs("progress")
+        self.assertEqual(self.keys_in("progress"), ["deleted/a", "renamed/a", "selected/a"])
+
+        for job in jobs:
+            self.expect(job.send(), 303)
+        self.assertEqual(self.keys_in("progress"), ["new/a"])
+
+    def test_an_interrupted_job_is_not_called_unchanged(self):
+        for job in self.begin_jobs("halves"):
+            with self.subTest(job.action):
+                self.root.cookie = {}
+                self.expect_warning(refusal := job.send())
+                sign_in = self.form_of(refusal, "/sign-in", 401)
+                self.expect_warning(sign_in.send(**{"access-key": "root", "secret-key": "wrong"}))
+
+                signed_in = sign_in.send(**{"access-key": "root", "secret-key": "root-secret"})
+                self.root.cookie = {"Cookie": signed_in.headers["set-cookie"].split(";")[0]}
+                self.expect_warning(offer := self.root.get(signed_in.headers["location"]))
+
+                folder = self.expect(self.root.get(link_in(offer, "Leave it unfinished")), 200)
+                self.expect_warning(folder)
+                self.assertEqual(rows_in(folder), ["a"])
+
+                # The job's own page is now from an earlier sign-in.
+                self.expect_warning(self.expect(job.send(), 403))
 
 
 class Truth(WorkCase):

@@ -425,10 +425,11 @@ static int change_policy(struct client *client, struct bucket_policy *policy,
 static void switch_template(struct visit *visit, struct bucket_policy *policy,
                             struct policy_draft *draft)
 {
+    SCOPED_BUF texts = {};
     char choice[sizeof draft->template_name];
     (void)visit_parameter(visit, "use", choice, sizeof choice);
     policy->is_hidden = !*policy->digest;
-    page_policy_switch(draft, choice, policy->bucket);
+    page_policy_switch(draft, choice, policy->bucket, &texts);
     page_bucket_policy(&visit->page, policy, draft);
 }
 

@@ -39,6 +39,13 @@ document.addEventListener("keydown", event => {
 const newName = document.querySelector("#rename [name=name]");
 newName?.setSelectionRange(0, newName.value.replace(/(.)\.\w+$/, "$1").length);
 
+// A folder's rename or deletion first shows its progress page, which then sends every round.
+const SHOW_PROGRESS = "show-progress";
+document.addEventListener("formdata", ({target, formData}) => {
+  const isJob = /^\/(rename|delete|delete-selected)\?&?prefix=/.test(target.getAttribute("action"));
+  if (isJob) formData.set(SHOW_PROGRESS, "");
+});
+
 const RETRY_MS = 3000;
 const nextRound = () => document.querySelector("[data-continue] form, form[data-continue]");
 
@@ -46,6 +53,7 @@ const nextRound = () => document.querySelector("[data-continue] form, form[data-
 async function fetchRound(form) {
   try {
     const body = new URLSearchParams(new FormData(form));
+    body.delete(SHOW_PROGRESS);
     const response = await fetch(form.getAttribute("action"), {method: "POST", body});
     if (!response.headers.has("Larder-Console")) return undefined; // A proxy has responded.
     const page = new DOMParser().parseFromString(await response.text(), "text/html");

@@ -219,6 +219,7 @@ struct object_page {
     struct object_properties properties;
     const struct tag_form *typed; /* Tags that could not be saved, or NULL. */
     enum preview_kind preview;
+    bool has_store_key; /* The object is encrypted with the store's key. */
     struct buf text;
 };
 
@@ -291,12 +292,12 @@ void page_secret_key(struct console_page *page, const char *name, const char *se
     "Nothing was changed, because the policy has changed since you opened this page. Check the "   \
     "present policy, and then try again."
 
-#define POLICY_OWN_TEXT "own" /* This choice among the templates returns to the user's text. */
+#define POLICY_OWN_TEXT "own" /* With a number, this choice returns to a text of the user. */
 
 /* What an editor starts from. Only a policy that does not exist yet can start from a template. */
 struct policy_draft {
     const char *document;   /* The stored or the refused text, or NULL to use a template. */
-    const char *own_text;   /* The user's text that a template has replaced, or NULL. */
+    const char *own_text;   /* The user's replaced texts, each ended by '\f', or NULL. */
     char template_name[16]; /* If there is no such template, the first one is used. */
     bool is_stale;          /* The stored policy differs from the one that the user has edited. */
 };
@@ -319,8 +320,10 @@ bool page_policy_is_changed(const struct json *stored);
 /* Appends the access keys and groups that have the policy, separated by commas. */
 void page_policy_add_holders(struct buf *out, const struct json *list, const char *name);
 /* Replaces the draft's document with the template or text that the user has chosen, and keeps an
- * edited document in `own_text`. `bucket` is NULL for the policy of access keys. */
-void page_policy_switch(struct policy_draft *draft, const char *choice, const char *bucket);
+ * edited document in `own_text`. `bucket` is NULL for the policy of access keys. The draft then
+ * points into `storage`, which must be empty. */
+void page_policy_switch(struct policy_draft *draft, const char *choice, const char *bucket,
+                        struct buf *storage);
 void page_bucket_policy(struct console_page *page, const struct bucket_policy *policy,
                         const struct policy_draft *draft);
 /* Asks whether to remove a bucket's policy. */

@@ -128,19 +128,43 @@ static bool is_template(const char *document, const char *bucket)
     return false;
 }
 
-void page_policy_switch(struct policy_draft *draft, const char *choice, const char *bucket)
+/* Takes the next of a draft's own texts from `*rest`. Returns false if none is left. */
+static bool next_own_text(const char **rest, struct buf *text)
 {
-    const char *typed = draft->document;
+    if (!*rest || !**rest)
+        return false;
+
+    size_t len = strcspn(*rest, "\f");
+    buf_clear(text);
+    buf_add(text, *rest, len);
+    *rest += len + ((*rest)[len] != 0);
+    return true;
+}
+
+void page_policy_switch(struct policy_draft *draft, const char *choice, const char *bucket,
+                        struct buf *storage)
+{
+    const char *typed = draft->document, *rest = draft->own_text;
     if (!*choice)
         return;
 
-    /* Returning to the user's text swaps it with the editor's, so that neither is lost. */
-    bool returns = strcmp(choice, POLICY_OWN_TEXT) == 0;
-    draft->document = returns ? draft->own_text : NULL;
+    /* The chosen text leaves the list, and the editor's text joins it, so that none is lost. */
+    SCOPED_BUF text = {}, chosen = {};
+    for (unsigned number = 1; next_own_text(&rest, &text); number++) {
+        char name[sizeof draft->template_name];
+        (void)snprintf(name, sizeof name, POLICY_OWN_TEXT "%u", number);
+        if (strcmp(choice, name) == 0)
+            buf_adds(&chosen, buf_text(&text));
+        else
+            buf_addf(storage, "%s\f", buf_text(&text));
+    }
     if (*typed && !is_template(typed, bucket))
-        draft->own_text = typed;
-    else if (returns)
-        draft->own_text = NULL;
+        buf_addf(storage, "%s\f", typed);
+
+    size_t list_len = storage->len;
+    buf_addf(storage, "%c%s", 0, buf_text(&chosen));
+    draft->own_text = storage->data;
+    draft->document = chosen.len ? storage->data + list_len + 1 : NULL;
     (void)snprintf(draft->template_name, sizeof draft->template_name, "%s", choice);
 }
 
@@ -152,6 +176,24 @@ static void add_choice(struct buf *out, const char *bucket, const char *name, co
     html(out, bucket ? "/bucket-policy?prefix=/$u/&amp;" : "/policy?", bucket);
     html(out, PAGE_REVISE "&amp;use=$u' aria-current=$t>$t</button> ", name,
          is_chosen ? "true" : "false", label);
+}
+
+/* Appends a button for each of the user's replaced texts, and the field that keeps them. */
+static void add_own_texts(struct buf *out, const char *bucket, const char *rest)
+{
+    SCOPED_BUF text = {}, value = {};
+    for (unsigned number = 1; next_own_text(&rest, &text); number++) {
+        SCOPED_BUF name = {}, label = {};
+        buf_addf(&name, POLICY_OWN_TEXT "%u", number);
+        buf_adds(&label, "Your earlier text");
+        if (number > 1)
+            buf_addf(&label, " %u", number);
+        add_choice(out, bucket, name.data, label.data, false);
+        html(&value, "$j&#12;", buf_text(&text));
+    }
+
+    if (value.len)
+        buf_addf(out, "<input type=hidden name=" POLICY_OWN_TEXT " value='%s'>", value.data);
 }
 
 /* Appends a button for each template, and returns the chosen template. If the editor already has a
@@ -170,10 +212,7 @@ static const struct policy_template *add_templates(struct buf *out, const char *
               "Start from a template<p>");
     for (const struct policy_template *at = all; at->name; at++)
         add_choice(out, bucket, at->name, at->label, at == chosen);
-    if (draft->own_text) {
-        add_choice(out, bucket, POLICY_OWN_TEXT, "Your earlier text", false);
-        html(out, "<input type=hidden name=" POLICY_OWN_TEXT " value='$j'>", draft->own_text);
-    }
+    add_own_texts(out, bucket, draft->own_text);
     html(out, "</p>");
 
     if (chosen)

@@ -194,10 +194,11 @@ void route_change_policy(struct visit *visit)
         edit.draft.is_stale = true;
         show_editor(&edit, 409, POLICY_HAS_CHANGED);
     } else if (visit_wants_form(visit)) {
+        SCOPED_BUF texts = {};
         char choice[sizeof edit.draft.template_name];
         (void)visit_parameter(visit, "use", choice, sizeof choice);
         if (!edit.stored)
-            page_policy_switch(&edit.draft, choice, NULL);
+            page_policy_switch(&edit.draft, choice, NULL, &texts);
         show_editor(&edit, 200, NULL);
     } else if (edit.action == ACCOUNT_REMOVE && edit.stored && !visit_is_confirmed(visit)) {
         ask_to_remove(&edit);

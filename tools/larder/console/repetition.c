@@ -42,6 +42,30 @@ static void decode(struct console_page *page, const struct parameter *field, str
     buf_truncate(value, len < 0 ? 0 : (size_t)len);
 }
 
+static bool find_field(const struct buf *fields, const char *name, struct parameter *field)
+{
+    for (size_t at = 0; query_next(buf_text(fields), fields->len, &at, field);)
+        if (is_named(field, name))
+            return true;
+    return false;
+}
+
+bool repetition_is_unfinished(const struct buf *fields)
+{
+    struct parameter field;
+    return find_field(fields, JOB_UNFINISHED, &field);
+}
+
+void repetition_add_folder_url(struct buf *out, struct repetition form)
+{
+    struct parameter field;
+    SCOPED_BUF url = {};
+    buf_adds(&url, "/keys?" JOB_UNFINISHED);
+    if (find_field(form.fields, "prefix", &field) && field.value_len)
+        buf_addf(&url, "&prefix=%.*s", (int)field.value_len, field.value);
+    html(out, "$t", url.data);
+}
+
 void repetition_add_url(struct buf *out, struct repetition form, const char *flag)
 {
     struct parameter field;

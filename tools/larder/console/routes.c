@@ -249,6 +249,9 @@ static void route(struct visit *visit)
 
     parse_back(visit);
     visit->page.notice = find_notice(visit);
+    if (is_route(visit, HTTP_GET, "/keys") && visit_has(visit, JOB_UNFINISHED))
+        visit->page.problem = JOB_MAY_BE_PARTLY_DONE " To finish it, start it again.";
+
     for (size_t i = 0; i < countof(routes); i++)
         if (is_route(visit, routes[i].method, routes[i].path)) {
             visit->page.tab = routes[i].tab;
@@ -281,8 +284,7 @@ static void refuse_old_token(struct visit *visit)
     visit->request->status = 403;
     if (visit_is_form(visit))
         visit_offer_again(visit, visit_form(visit),
-                          "Nothing was changed, because the page was from an earlier run of the "
-                          "console or an earlier sign-in.");
+                          "the page was from an earlier run of the console or an earlier sign-in");
     else
         page_error(&visit->page, "Nothing was changed",
                    "The page is from an earlier run of the console or an earlier sign-in. Reload "

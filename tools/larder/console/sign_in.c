@@ -153,11 +153,23 @@ static void add_held_form(const struct visit *visit, struct buf *held)
         buf_clear(held);
 }
 
+/* Returns whether the request continues a long job, or holds a form that does. */
+static bool has_unfinished_job(const struct visit *visit)
+{
+    SCOPED_BUF held = {};
+    add_held_form(visit, &held);
+    return repetition_is_unfinished(&visit->request->form) || repetition_is_unfinished(&held);
+}
+
 void sign_in_ask(struct visit *visit, int status, const char *problem)
 {
-    SCOPED_BUF next = {}, held = {};
+    SCOPED_BUF next = {}, held = {}, text = {};
     sign_in_requested_page(visit, &next);
     add_held_form(visit, &held);
+    if (problem && has_unfinished_job(visit)) {
+        buf_addf(&text, "%s " JOB_MAY_BE_PARTLY_DONE, problem);
+        problem = text.data;
+    }
 
     visit->request->status = status;
     visit->page.user = NULL;
@@ -193,6 +205,8 @@ bool sign_in_find(struct visit *visit)
     if (request->method == HTTP_GET)
         sign_in_ask(visit, request->path.len == 1 ? 200 : 401,
                     id && visit->console->offers_sign_on ? ended : NULL);
+    else if (has_unfinished_job(visit))
+        sign_in_ask(visit, 401, "You are no longer signed in.");
     else
         sign_in_ask(visit, 401, "Nothing was changed, because you are no longer signed in.");
     return false;
@@ -278,7 +292,7 @@ static void offer_held_form(struct visit *visit, struct buf *held)
     buf_adds(&fields, held->data + path_len + (path_len < held->len));
     buf_truncate(held, path_len);
     visit_offer_again(visit, (struct repetition){held->data, &fields},
-                      "Nothing was changed, because you were no longer signed in.");
+                      "you were no longer signed in");
 }
 
 void route_held_form(struct visit *visit)

@@ -41,15 +41,24 @@ void visit_refuse(struct visit *visit, int status, const char *title, const char
 void visit_offer_again(struct visit *visit, struct repetition form, const char *reason)
 {
     struct buf *out = &visit->page.out;
+    bool is_unfinished = repetition_is_unfinished(form.fields);
     page_begin(&visit->page, "Send the form again");
     html(out,
          "<section id=again class=panel><h1>Send the form again?</h1>"
-         "<p class=reason>$t Your entries were kept:</p>",
+         "<p class=reason>$t, because $t. Your entries were kept:</p>",
+         is_unfinished ? JOB_MAY_BE_PARTLY_DONE " It could not continue" : "Nothing was changed",
          reason);
     repetition_add_entries(&visit->page, form);
     repetition_begin(&visit->page, form, "", NULL);
-    html(out, "<a href=/>Discard</a><button class=primary>Send again</button></form></section>"
-              "</main>\n");
+
+    if (is_unfinished) {
+        html(out, "<a href='");
+        repetition_add_folder_url(out, form);
+        html(out, "'>Leave it unfinished</a>");
+    } else {
+        html(out, "<a href=/>Discard</a>");
+    }
+    html(out, "<button class=primary>Send again</button></form></section></main>\n");
 }
 
 const char *visit_sentence(struct buf *why)

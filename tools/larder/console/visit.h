@@ -56,7 +56,8 @@ struct visit {
 /* Returns whether the request comes from a form on one of the console's pages. */
 bool visit_is_form(const struct visit *visit);
 struct repetition visit_form(const struct visit *visit);
-/* Shows the entries of a form that was not accepted for `reason`, and a button that sends it. */
+/* Shows the entries of a form that was not accepted, and a button that sends it. `reason`
+ * completes "because ...". */
 void visit_offer_again(struct visit *visit, struct repetition form, const char *reason);
 
 /* Renders an error page. If a form has failed with a 5xx status, the page can send it again. */

@@ -5,6 +5,7 @@
 #include "common/base/json.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
+#include "tools/larder/console/repetition.h"
 
 enum { EXAMPLES = 10 }; /* A confirmation names this many objects. */
 
@@ -38,6 +39,7 @@ static void end_confirmed_action(struct console_page *page, const struct deletio
  * nothing, and the remaining rows may have a known versioning without any change. */
 static void end_continued_action(struct console_page *page, const struct deletion *deletion)
 {
+    html(&page->out, "&amp;" JOB_UNFINISHED);
     end_action(page, deletion->deleted, deletion->until_ms);
     if (deletion->versioning != BUCKET_UNKNOWN)
         page_add_digest(page, PAGE_ASKED, deletion_consequence(deletion));
@@ -134,8 +136,10 @@ static void begin_progress(struct console_page *page, const char *what, uint64_t
          "<section id=deleting class=panel data-continue><h1>Deleting $t</h1><p>$n object$p "
          "deleted so far. The deletion stops if you leave this page.</p>",
          what, deleted);
-    page_add_progress(page, "The deletion is unfinished: some objects are gone, and the others are "
-                            "still there.");
+    page_add_progress(
+        page, deleted ? "The deletion is unfinished: some objects are gone, and the others are "
+                        "still there."
+                      : "The deletion is unfinished, but some objects may be gone already.");
 }
 
 void page_deleting(struct console_page *page, const struct deletion *deletion)

@@ -210,6 +210,8 @@ static void explain_change(struct visit *visit, const struct deletion *deletion,
                  "The deletion has stopped, because %s after you were asked (objects deleted so "
                  "far: %" PRIu64 ").",
                  change, deletion->deleted);
+    else if (visit_has(visit, JOB_UNFINISHED))
+        buf_addf(problem, "The deletion has stopped, because %s after you were asked.", change);
     else
         buf_addf(problem, "Nothing was deleted, because %s after you were asked.", change);
 
@@ -332,6 +334,11 @@ static void delete_folder(struct visit *visit, struct deletion *deletion, const 
     if (*deletion->bucket && try_remove_bucket(visit, deletion->bucket, false))
         return;
 
+    if (visit_has(visit, JOB_SHOW_PROGRESS)) {
+        page_deleting(&visit->page, deletion);
+        return;
+    }
+
     enum seen_deletion result = delete_round(visit, deletion, loop_now_ms() + ROUND_MS);
     if (result == SEEN_FAILED)
         return;
@@ -393,7 +400,7 @@ static void delete_selection(struct visit *visit, struct selection left, const s
     uint64_t end_ms = loop_now_ms() + ROUND_MS;
     bool first = true;
     for (struct selection rest = left; selection_next(&rest, &row); left = rest, first = false) {
-        if (!first && loop_now_ms() >= end_ms) {
+        if (first ? visit_has(visit, JOB_SHOW_PROGRESS) : loop_now_ms() >= end_ms) {
             page_deleting_selection(&visit->page, left, &deletion);
             return;
         }

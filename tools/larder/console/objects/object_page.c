@@ -112,6 +112,9 @@ static void add_details(struct buf *out, const struct object_page *object)
         html(out, "<dt>Stored<dd>$d", object->time_ms);
     if (*object->md5)
         html(out, "<dt>MD5<dd>$t", object->md5);
+    if (object->has_store_key || object->preview == PREVIEW_ENCRYPTED)
+        html(out, "<dt>Encrypted<dd>with $t key",
+             object->has_store_key ? "the store's" : "a client's");
 
     if (mode && until && iso_time_parse(until, &until_ms))
         html(out, "<dt>Retention<dd>$t until $d", mode, until_ms);

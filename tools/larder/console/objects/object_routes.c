@@ -47,6 +47,7 @@ static bool read_details(struct visit *visit, struct object_page *object)
     const char *etag = client_header(client, "ETag");
     buf_adds(&object->etag, etag ? etag : "");
     buf_adds(&object->type, type ? type : "");
+    object->has_store_key = client_header(client, HEADER_STORED_SIZE) != NULL;
     if (client_header(client, HEADER_ENCRYPTED_SIZE))
         object->preview = PREVIEW_ENCRYPTED;
     if (!md5 || object->preview == PREVIEW_ENCRYPTED || md5_parse(md5, object->md5))

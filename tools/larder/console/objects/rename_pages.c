@@ -2,6 +2,7 @@
 #include "tools/larder/console/objects/rename_pages.h"
 
 #include "tools/larder/console/html.h"
+#include "tools/larder/console/repetition.h"
 
 /* Begins a form, and leaves the URL of its action open for more parameters. */
 static void begin_form(struct console_page *page, const struct rename *rename)
@@ -31,8 +32,9 @@ static void end_form(struct console_page *page, const struct rename *rename, con
 void page_describe_halves(struct buf *out, const struct rename *rename)
 {
     buf_addf(out,
-             "The folder is only partly renamed: some objects are in %s, and the others are still "
+             "The folder %s only partly renamed%s some objects are in %s, and the others are still "
              "in %s. To finish, continue here, or rename that folder again and merge the two.",
+             rename->renamed ? "is" : "may be", rename->renamed ? ":" : ". If so,",
              rename->to.bytes, rename->from);
 }
 
@@ -79,7 +81,8 @@ void page_renaming(struct console_page *page, const struct rename *rename, const
     page_begin(page, "Renaming");
     begin_form(page, rename);
     html(&page->out,
-         "&amp;name=$u&amp;merge&amp;start=$u&amp;renamed=$i&amp;skipped=$i' data-continue>"
+         "&amp;name=$u&amp;merge&amp;start=$u&amp;renamed=$i&amp;skipped=$i&amp;" JOB_UNFINISHED
+         "' data-continue>"
          "<h1>Renaming $t</h1><p>$n object$p renamed so far, and moved to <b>$t</b>. If you leave "
          "this page, the others keep their names.</p>",
          rename->name, next, rename->renamed, rename->skipped, rename->from, rename->renamed,

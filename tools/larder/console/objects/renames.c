@@ -22,10 +22,6 @@
 /* The master does not respond until a copy is complete, so a copy gets one more second per MB. */
 enum { REQUEST_MS = 300 * 1000, BYTES_PER_MS = 1000 };
 
-/* The first round of a large folder ends early, so that the page with the progress appears at once.
- * Only that page can explain an interruption, and continue after it. */
-enum { FIRST_ROUND_OBJECTS = 20 };
-
 /* --- Moving one object --- */
 
 struct found_object {
@@ -281,9 +277,8 @@ static void move_members(struct visit *visit, struct rename *rename, struct obje
 {
     struct listed_object object;
     enum status st = object_list_next(list, &object);
-    size_t left = visit_has(visit, "start") ? SIZE_MAX : FIRST_ROUND_OBJECTS;
-    for (uint64_t until_ms = loop_now_ms() + ROUND_MS; !st && left && loop_now_ms() < until_ms;
-         left--) {
+    uint64_t until_ms = visit_has(visit, JOB_SHOW_PROGRESS) ? 0 : loop_now_ms() + ROUND_MS;
+    while (!st && loop_now_ms() < until_ms) {
         if (!move_member(visit, rename, &object))
             return;
         st = object_list_next(list, &object);
@@ -300,6 +295,10 @@ static void move_members(struct visit *visit, struct rename *rename, struct obje
         page_partly_renamed(&visit->page, rename);
     } else if (rename->renamed) {
         visit_return(visit, "/keys", "prefix", rename->to.bytes, "rename");
+    } else if (visit_has(visit, JOB_UNFINISHED)) {
+        visit_refuse(visit, 404, "Nothing is left to rename",
+                     "The old folder no longer exists. An interrupted request may have finished "
+                     "the rename, so check the folder with the new name.");
     } else {
         visit_refuse(visit, 404, "Nothing was renamed", "The folder no longer exists.");
     }

@@ -9,6 +9,7 @@
 #include "tools/larder/api/versions.h"
 #include "tools/larder/console/html.h"
 #include "tools/larder/console/pages.h"
+#include "tools/larder/console/repetition.h"
 
 /* Appends a Restore button. The key goes into the form's URL, because a browser would alter line
  * breaks and invalid UTF-8 in a field. */
@@ -288,7 +289,8 @@ void page_restoring(struct console_page *page, const struct restore *restore,
     page_add_progress(page, "The restore is unfinished: only some objects have been restored.");
     html(out,
          "<form class=buttons method=post action='/restore-folder?prefix=$u&amp;at-ms=$i"
-         "&amp;restored=$i&amp;kept=$i&amp;refused=$i'><input type=hidden name=position value='$t'>"
+         "&amp;restored=$i&amp;kept=$i&amp;refused=$i&amp;" JOB_UNFINISHED "'>"
+         "<input type=hidden name=position value='$t'>"
          "<input type=hidden name=refusal value='$t'><input type=hidden name=token value=$t>"
          "<a href='/keys?prefix=$u'>Stop</a><button class='primary busy'>Continue</button></form>"
          "</section></main>\n",
