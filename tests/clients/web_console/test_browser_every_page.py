@@ -240,6 +240,8 @@ class EveryPageTest(BrowserCase):
             button = next(button for button, action in buttons if shape_of(action) == shape)
             self.script(PRESS, button, next(WORDS))
             self.await_next_page()
+            self.browser.until("no job is in progress", lambda: self.browser.value(
+                "document.readyState === 'complete' && !document.querySelector('[data-continue]')"))
 
             url, markup = self.browser.value("[location.href, document.querySelector('main').outerHTML]")
             if self.is_new(url, markup):
