@@ -18,11 +18,11 @@
 #include "master/s3/objects/client_keys.h"
 #include "master/s3/s3.h"
 
-#define LABEL      STORED_USER_PREFIX CIPHERTEXT_LABEL
-#define DIGESTS    STORED_USER_PREFIX CIPHERTEXT_DIGESTS
-#define RCLONE_MD5 STORED_USER_PREFIX RCLONE_MD5_NAME /* A restore drops it, as the ciphertext's.  \
-                                                       */
-#define PLAIN_MD5 STORED_USER_PREFIX PLAIN_MD5_NAME
+#define LABEL   STORED_USER_PREFIX CIPHERTEXT_LABEL
+#define DIGESTS STORED_USER_PREFIX CIPHERTEXT_DIGESTS
+/* A restore drops the first of these two, because it has the ciphertext's MD5. */
+#define RCLONE_MD5 STORED_USER_PREFIX RCLONE_MD5_NAME
+#define PLAIN_MD5  STORED_USER_PREFIX PLAIN_MD5_NAME
 
 static const char *find(const char *lines, const char *name)
 {
