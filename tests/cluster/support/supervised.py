@@ -53,7 +53,8 @@ def common_part(roster):
     """Returns a roster without the members that release 1.8.0 drops from its copy."""
     if not roster:
         return roster
-    return roster | {"machines": [entry | {"settings": None} for entry in roster["machines"]]}
+    dropped = {"settings": None, "secrets": None}
+    return roster | {"machines": [entry | dropped for entry in roster["machines"]]}
 
 
 class Endpoint(S3):
