@@ -176,6 +176,14 @@ bool key_ring_wrap(const struct key_ring *ring, const char *earlier,
     return true;
 }
 
+bool key_ring_needs_saving(const struct key_ring *ring, const char *wrapped,
+                           const struct cluster_secret *secret)
+{
+    SCOPED_BUF current = {};
+    return key_ring_wrap(ring, wrapped, secret, &current) &&
+           strcmp(buf_text(&current), wrapped) != 0;
+}
+
 bool key_ring_find_missing(const struct key_ring *ring, const char *wrapped,
                            char id[STORE_KEY_ID_TEXT])
 {

@@ -50,6 +50,9 @@ size_t key_ring_unwrap(struct key_ring *ring, const char *wrapped,
  * therefore equals `earlier` if nothing needs to be saved. */
 [[nodiscard]] bool key_ring_wrap(const struct key_ring *ring, const char *earlier,
                                  const struct cluster_secret *secret, struct buf *out);
+/* Returns whether key_ring_wrap() would change a wrapped form. */
+[[nodiscard]] bool key_ring_needs_saving(const struct key_ring *ring, const char *wrapped,
+                                         const struct cluster_secret *secret);
 /* Finds the ID of a key that a wrapped form has, but the ring lacks. Returns false if there is
  * none. */
 [[nodiscard]] bool key_ring_find_missing(const struct key_ring *ring, const char *wrapped,

@@ -54,9 +54,7 @@ bool stored_key_ring_has(const struct master *master, const struct client_key *k
 
 bool stored_key_ring_is_outdated(const struct master *master)
 {
-    SCOPED_BUF current = {};
     const char *stored = stored_key_ring_text(master);
     return stored_key_ring_exists(master) &&
-           key_ring_wrap(key_ring_of_process(), stored, secret_of_process(), &current) &&
-           strcmp(buf_text(&current), stored) != 0;
+           key_ring_needs_saving(key_ring_of_process(), stored, secret_of_process());
 }

@@ -197,23 +197,30 @@ static void rescue_keys(const struct machine *machine, const struct buf *lines)
 }
 
 /* This start will replace each COPY_FILE, which a former password may still open one day. */
-static bool keep_unopened_copies(const struct machine *machine, bool is_needed)
+static bool keep_unopened_copies(const struct machine *machine)
 {
     const struct membership *members = machine->members;
     for (size_t i = 0; i < members->disk_count; i++) {
         const struct disk *disk = &members->disks[i];
-        SCOPED_BUF file = {};
-        if (!directories_uses(disk) || files_exist(disk, UNOPENED_COPY_FILE) == is_needed)
+        if (!directories_uses(disk) || files_exist(disk, UNOPENED_COPY_FILE))
             continue;
 
-        if (!is_needed)
-            (void)secrets_copy_write(disk, UNOPENED_COPY_FILE, NULL);
-        else if (secrets_copy_read(disk, COPY_FILE, &file) &&
-                 !secrets_copy_is_of(&file, &machine->token.secret) &&
-                 !secrets_copy_write(disk, UNOPENED_COPY_FILE, &file))
+        SCOPED_BUF file = {};
+        bool has_other_secret = secrets_copy_read(disk, COPY_FILE, &file) &&
+                                !secrets_copy_is_of(&file, &machine->token.secret);
+        if (has_other_secret && !secrets_copy_write(disk, UNOPENED_COPY_FILE, &file))
             return false;
     }
     return true;
+}
+
+static void delete_unopened_copies(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (directories_uses(disk) && files_exist(disk, UNOPENED_COPY_FILE))
+            (void)secrets_copy_write(disk, UNOPENED_COPY_FILE, NULL);
+    }
 }
 
 /* Another machine may have the keys. After --allow-loss, the file has a key that the present secret
@@ -256,12 +263,15 @@ bool ring_file_prepare(struct machine *machine, const struct buf *last_secret)
     rescue_keys(machine, &lines);
     if (!opened && !may_do_without(machine, &lines))
         return false;
-    if (lacks_key(machine, &lines) && !keep_unopened_copies(machine, true))
+
+    bool has_all_keys = !lacks_key(machine, &lines);
+    if (!has_all_keys && !keep_unopened_copies(machine))
         return false;
 
     /* A full disk must not keep the store from starting. The master has the previous secret too. */
-    if (wrap(machine, &lines) && write_disks(machine) && !lacks_key(machine, &lines))
-        (void)keep_unopened_copies(machine, false);
+    bool is_saved = wrap(machine, &lines) && write_disks(machine);
+    if (is_saved && has_all_keys)
+        delete_unopened_copies(members);
     return true;
 }
 
@@ -292,15 +302,6 @@ static void take_keys(struct machine *machine, const char *stored)
         (void)write_disks(machine);
 }
 
-/* Returns whether the machine has a key that the cluster secret does not open in the store's ring.
- */
-static bool store_lacks_key(const struct machine *machine, const char *stored)
-{
-    SCOPED_BUF merged = {};
-    return key_ring_wrap(machine->ring_file.keys, stored, secret_of_process(), &merged) &&
-           strcmp(buf_text(&merged), stored) != 0;
-}
-
 /* A failure needs no message. The store then accepts no writes, and the next check tries again. */
 static void give_keys(struct machine *machine)
 {
@@ -319,7 +320,7 @@ void ring_file_sync(struct machine *machine)
         return;
 
     take_keys(machine, stored);
-    if (store_lacks_key(machine, stored))
+    if (key_ring_needs_saving(machine->ring_file.keys, stored, secret_of_process()))
         give_keys(machine);
 }
 
