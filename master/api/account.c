@@ -23,6 +23,7 @@
 #include "master/context.h"
 #include "master/http/client_address.h"
 #include "master/volumes/store_key.h"
+#include "master/volumes/volumes.h"
 
 /* Returns whether the sender may perform `action` on the keys that start with `prefix`. Policies
  * are asked only about a prefix that begins with "/BUCKET/". An account with policies may do
@@ -144,10 +145,14 @@ static const char *s3_public_url(char url[ADDRESS_URL_SIZE], const struct config
 
 static enum store_encryption encryption_of(const struct master *master)
 {
-    SCOPED_BUF why = {};
-    if (store_can_encrypt(master, &why))
+    if (volumes_all_encrypted(master->volumes))
         return ENCRYPTION_CONFIRMED;
-    if (store_key_examine(master, &why) == KEY_USE_UNKNOWN)
+
+    SCOPED_BUF why = {};
+    enum key_use use = store_key_examine(master, &why);
+    if (use == KEY_USE_POSSIBLE)
+        return ENCRYPTION_CONFIRMED;
+    if (use == KEY_USE_UNKNOWN)
         return ENCRYPTION_UNKNOWN;
     return master->config->allow_unencrypted ? ENCRYPTION_IGNORED : ENCRYPTION_REFUSED;
 }

@@ -206,9 +206,11 @@ static const char *keep_headers(struct listing *listing, const char *lines, size
  * gets those of an object with the store's key as they are stored. */
 static const char *copy_headers(struct listing *listing, const struct meta *meta)
 {
-    SCOPED_CLIENT_META shown = client_meta_of(meta, "");
     bool seems_plain = meta_has_store_key(meta) && !account_is_offsite_key(listing->sender);
-    const char *lines = seems_plain ? shown.meta.headers : meta->headers;
+    SCOPED_CLIENT_META shown = {.meta = *meta};
+    if (seems_plain)
+        shown = client_meta_of(meta, "");
+    const char *lines = shown.meta.headers;
 
     SCOPED_BUF kept = {};
     for (const char *end; (end = strchr(lines, '\n')); lines = end + 1)
