@@ -88,8 +88,8 @@ static const char *user_name(const struct translation *translation, const char *
         return NULL;
 
     /* The ciphertext's MD5 had the usual name, so that of the plain text needed another. */
-    if (translation->is_encrypted && text_is_one_of("md5chksum|lardermd5", name))
-        return strcmp(name, "lardermd5") ? NULL : "md5chksum";
+    if (translation->is_encrypted && text_is_one_of(RCLONE_MD5_NAME "|" PLAIN_MD5_NAME, name))
+        return strcmp(name, PLAIN_MD5_NAME) ? NULL : RCLONE_MD5_NAME;
 
     const char *stem = name;
     while (text_after_prefix(stem, ESCAPE))

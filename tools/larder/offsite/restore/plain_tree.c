@@ -180,13 +180,12 @@ static bool examine_place(struct source *source, const struct key_lines *lines, 
         summary_fail(summary, lines, line, "a directory, link or device has that name");
     else if (has_content(place, &info, size, md5))
         summary_note(summary, RESULT_IDENTICAL, lines, line);
-    else if (!source->options->overwrite)
-        summary_note(summary,
-                     place->decrypts && !*md5 && (uint64_t)info.st_size == size ? RESULT_UNCHECKED
-                                                                                : RESULT_KEPT,
-                     lines, line);
-    else
+    else if (source->options->overwrite)
         return true;
+    else if (place->decrypts && !*md5 && (uint64_t)info.st_size == size)
+        summary_note(summary, RESULT_UNCHECKED, lines, line);
+    else
+        summary_note(summary, RESULT_KEPT, lines, line);
     return false;
 }
 
@@ -330,7 +329,7 @@ bool plain_tree_write(struct source *source)
     if (!count_objects(source, &count) || !state_rewind(&source->chosen.state))
         return false;
 
-    const char *obstacle = saved_ring_open(source, &source->needed_keys, NULL);
+    const char *obstacle = saved_ring_open(source, NULL);
     if (obstacle)
         say("The objects that the store has encrypted will not be written. Their key cannot be "
             "opened, because %s.\n",

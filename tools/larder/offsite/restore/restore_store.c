@@ -206,23 +206,25 @@ static const char *find_ring(struct restore_store *restore, struct source *sourc
     if (obstacle)
         return strcmp(copied, chosen->present) ? obstacle : NULL;
 
-    SCOPED_JSON *report = call_key_ring(restore, NULL);
-    if (!report)
+    SCOPED_JSON *json = call_key_ring(restore, NULL);
+    if (!json)
         return "this store's own keys could not be read";
-    if (needed_keys_are_in(&source->needed_keys, key_ring_report_read(report).usable_ids))
+
+    const struct key_ring_report report = key_ring_report_read(json);
+    if (needed_keys_are_in(&source->needed_keys, report.usable_ids))
         return NULL;
 
     if (restore->options->without_keys)
         return "--without-keys leaves it out";
-    if (*key_ring_report_read(report).obstacle) {
+    if (*report.obstacle) {
         buf_addf(
             text,
             "this store could not protect it: %s. You can also restore plain files with --to DIR",
-            key_ring_report_read(report).obstacle);
+            report.obstacle);
         return text->data;
     }
 
-    obstacle = saved_ring_open(source, &source->needed_keys, restore->settings.dir);
+    obstacle = saved_ring_open(source, restore->settings.dir);
     restore->merges_ring = !obstacle;
     return obstacle;
 }
@@ -233,8 +235,7 @@ void restore_store_plan_ring(struct restore_store *restore, struct source *sourc
     const char *obstacle = source->needed_keys.len ? find_ring(restore, source, &text) : NULL;
     if (obstacle)
         say("The objects that the copied store has encrypted will not return without their key. "
-            "That "
-            "key cannot be restored, because %s.\n",
+            "That key cannot be restored, because %s.\n",
             obstacle);
     else if (restore->merges_ring)
         say("Add the keys of the copy's encrypted objects to this store.\n");
@@ -245,10 +246,10 @@ void restore_store_plan_ring(struct restore_store *restore, struct source *sourc
 void restore_store_begin(struct restore_store *restore)
 {
     if (restore->merges_ring) {
+        /* If this fails, the store refuses the objects that need the keys. */
         SCOPED_BUF plain = {};
         key_ring_format(key_ring_of_process(), &plain);
-        json_free(
-            call_key_ring(restore, &plain)); /* Without the keys, their objects are refused. */
+        json_free(call_key_ring(restore, &plain));
     }
 
     if (restore->state == RETURN_PLANNED)

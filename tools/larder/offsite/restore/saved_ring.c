@@ -36,8 +36,9 @@ static const char *open_night(const struct json *store, const char *password_fil
 }
 
 /* The newest night comes first, because it has the password that the operator has recorded. */
-const char *saved_ring_open(struct source *source, const struct buf *needed, const char *dir)
+const char *saved_ring_open(struct source *source, const char *dir)
 {
+    const struct buf *needed = &source->needed_keys;
     struct chosen_state *chosen = &source->chosen;
     const char *password_file = source->options->root_password_file;
     if (has_keys(needed))

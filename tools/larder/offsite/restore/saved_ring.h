@@ -2,12 +2,10 @@
  * objects that have the store's key. */
 #pragma once
 
-struct buf;
 struct source;
 
 /* Adds the keys in `plain`, which comes from a night's content, to the ring of the process. */
 void saved_ring_add(const char *plain);
-/* Gives the ring of the process the `needed` keys (needed_keys.h), and may ask for the password.
+/* Gives the ring of the process the source's `needed_keys`, and may ask for the password.
  * `dir` is as for store_keys_open(). Returns NULL, or the reason for a failure. */
-[[nodiscard]] const char *saved_ring_open(struct source *source, const struct buf *needed,
-                                          const char *dir);
+[[nodiscard]] const char *saved_ring_open(struct source *source, const char *dir);
