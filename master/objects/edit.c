@@ -653,7 +653,8 @@ void edit_publish(struct edit *edit, enum changes_event event, const struct meta
     if (edit->flow->publish)
         edit->flow->publish(edit, &edit->change);
 
-    /* A cluster's log stores the event, so it must not have the MD5 of encrypted plain text. */
+    /* With the store's key, the record has the ciphertext's MD5, which would mislead a watcher. The
+     * plain text's must not reach a cluster's log. */
     const char *md5 = meta && meta_has_store_key(meta) ? "" : edit->rec.md5;
     if (!key_is_internal(edit->key.bytes, edit->key.len))
         index_change_event(&edit->change, event, &edit->key, meta ? meta_client_size(meta) : 0,

@@ -831,8 +831,8 @@ static enum comparison run_comparison(struct follower *follower, struct extras *
         return COMPARISON_FAILED;
     if (!follower->allow_unencrypted && bucket->len) {
         output_error("the store encrypts objects in the bucket %s, but TARGET would get their "
-                     "plain text. Use "
-                     "'larder offsite', which keeps them encrypted, or add --allow-unencrypted",
+                     "plain text. Use 'larder offsite', which keeps them encrypted, or add "
+                     "--allow-unencrypted",
                      bucket->data);
         return COMPARISON_REFUSED;
     }

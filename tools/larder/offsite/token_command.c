@@ -127,8 +127,7 @@ void token_command_set_masters(struct offsite_token *token, struct client *clien
         buf_addf(&token->masters, "%s%s", token->masters.len ? "," : "", *master);
 }
 
-/* If the request fails, the store still refuses a
- * bucket that needs encryption, only later. */
+/* If the request fails, the store still refuses a bucket that needs encryption, only later. */
 static bool has_plain_disks(struct client *admin)
 {
     enum status st;

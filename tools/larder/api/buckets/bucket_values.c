@@ -294,8 +294,7 @@ static const char *effect_of(const struct bucket_values *values, enum bucket_fie
         return "An event is sent for every object that is created, deleted or expired.";
     case BUCKET_ENCRYPT:
         return "New objects are encrypted, and existing ones stay as they are. Objects with the "
-               "store's key "
-               "are lost if you lose both the root password and the system disks.";
+               "store's key are lost if you lose both the root password and the system disks.";
     case BUCKET_VERSIONING:
         return "Overwritten and deleted objects are kept as old versions.";
     case BUCKET_RETENTION:
