@@ -3,10 +3,8 @@
  * (SSE-C). */
 #pragma once
 
+#include "common/protocol/encryption_header.h"
 #include "master/buckets/settings.h"
-
-#define ENCRYPTION_HEADER    "x-amz-server-side-encryption"
-#define ENCRYPTION_ALGORITHM "AES256"
 
 extern const struct setting_kind encryption_kind;
 

@@ -22,6 +22,7 @@
 #include "common/http/client/http_fetch.h"
 #include "common/http/conditions.h"
 #include "common/protocol/ciphertext.h"
+#include "common/protocol/encryption_header.h"
 #include "common/protocol/import_claim.h"
 #include "tools/larder/import/kept_upload.h"
 

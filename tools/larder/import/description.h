@@ -7,8 +7,6 @@
 #include "common/format/objects/properties.h"
 #include "tools/larder/import/page.h"
 
-#define ENCRYPTION_HEADER "x-amz-server-side-encryption"
-
 struct remote;
 
 enum property { OF_RETENTION, OF_HOLD, OF_TAGS, PROPERTIES };

@@ -8,6 +8,7 @@
 #include "common/format/iso_time.h"
 #include "common/format/objects/tags.h"
 #include "common/format/xml.h"
+#include "common/protocol/encryption_header.h"
 #include "common/protocol/import_claim.h"
 #include "tools/larder/api/tagging_document.h"
 #include "tools/larder/import/id_table.h"
