@@ -14,9 +14,6 @@
 #include "master/s3/operations.h"
 
 #define RANGES "Content-Range Range "
-#define KMS                                                                                        \
-    "x-amz-server-side-encryption x-amz-server-side-encryption-aws-kms-key-id "                    \
-    "x-amz-server-side-encryption-context "
 
 /* Clients send these headers with every request of an upload or a copy, although only some of the
  * requests use them. */

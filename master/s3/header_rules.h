@@ -19,6 +19,10 @@
 /* The encryption key (SSE-C) of the object, and that of a copy's source. */
 #define KEYED        S3_CLIENT_KEY "algorithm " S3_CLIENT_KEY "key " S3_CLIENT_KEY "key-MD5 "
 #define SOURCE_KEYED S3_SOURCE_KEY "algorithm " S3_SOURCE_KEY "key " S3_SOURCE_KEY "key-MD5 "
+/* With the value AES256, the first of these is not refused, because every operation accepts it. */
+#define KMS                                                                                        \
+    "x-amz-server-side-encryption x-amz-server-side-encryption-aws-kms-key-id "                    \
+    "x-amz-server-side-encryption-context "
 #define COPYING                                                                                    \
     SOURCE_KEYED "x-amz-copy-source x-amz-copy-source-if-match x-amz-copy-source-if-none-match "   \
                  "x-amz-copy-source-if-modified-since x-amz-copy-source-if-unmodified-since "

@@ -104,6 +104,7 @@ class Encryption(ShardedS3Test):
         refusal = self.s3.put(self.bucket + "/k", b"v", {ENCRYPTION_HEADER: "aws:kms"})
 
         self.assert_s3_error(refusal, 501, "NotImplemented")
+        self.assertIn(f"set {ENCRYPTION_HEADER} to AES256", text(refusal, "Message"))
 
     def test_a_copy_onto_itself_that_only_asks_for_encryption_is_refused(self):
         """After such a copy, `s3cmd mv --server-side-encryption` would delete the object."""
