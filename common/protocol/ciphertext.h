@@ -12,3 +12,7 @@
 #define PLAIN_MD5_NAME  "lardermd5"
 /* A GET with this header is refused instead of getting ciphertext, whose label would be lost. */
 #define HEADER_DROPS_METADATA "Larder-Drops-Metadata"
+/* This header concerns objects that have the store's key. With "yes", a read gets the plain text,
+ * even if its access key would get ciphertext. With "no", a GET that would send the plain text is
+ * refused, and so is a copy that would store it. */
+#define HEADER_DECRYPT "Larder-Decrypt"

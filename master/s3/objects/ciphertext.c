@@ -38,14 +38,29 @@ bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len)
            account_may(s3->signer.account, RIGHT_CIPHERTEXT, key, len);
 }
 
+static bool decrypt_header_is(const struct s3 *s3, const char *word)
+{
+    const char *value = s3_header(s3, HEADER_DECRYPT);
+    return value && !strcmp(value, word);
+}
+
 /* A copy's access key may serve a mirror of rclone too, but only `larder offsite` names versions.
  */
 bool s3_gets_ciphertext(const struct s3 *s3, const struct meta *meta)
 {
     if (!meta_is_encrypted(meta) || !s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len))
         return false;
-    return !meta_has_store_key(meta) || account_is_restore_key(s3->signer.account) ||
+    if (!meta_has_store_key(meta))
+        return true;
+    if (decrypt_header_is(s3, "yes"))
+        return false;
+    return account_is_restore_key(s3->signer.account) ||
            (account_is_offsite_key(s3->signer.account) && s3_has_parameter(s3, "versionId"));
+}
+
+bool s3_declines_decryption(const struct s3 *s3, const struct meta *meta)
+{
+    return meta_has_store_key(meta) && s3->head->method != HTTP_HEAD && decrypt_header_is(s3, "no");
 }
 
 const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta)

@@ -24,8 +24,15 @@ struct s3;
 
 /* Returns whether the request gets the stored bytes of the object that it names. */
 [[nodiscard]] bool s3_gets_ciphertext(const struct s3 *s3, const struct meta *meta);
+/* Returns whether the request must not get the object's plain text, because of HEADER_DECRYPT. */
+[[nodiscard]] bool s3_declines_decryption(const struct s3 *s3, const struct meta *meta);
+#define DECRYPTION_DECLINED                                                                        \
+    "The store has encrypted this object, and the request's header Larder-Decrypt declines its "   \
+    "plain text"
 /* Returns whether an upload has a label, and may restore ciphertext. */
 [[nodiscard]] bool ciphertext_is_sent(const struct s3 *s3);
+/* Returns the same for a request that continues the multipart upload with this marker. */
+[[nodiscard]] bool ciphertext_is_continued(const struct s3 *s3, const struct meta *upload);
 
 /* Returns why the request cannot have this object's ciphertext, or NULL. */
 const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta);

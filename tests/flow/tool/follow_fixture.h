@@ -15,10 +15,8 @@
 #include "common/base/json.h"
 #include "common/base/loop.h"
 #include "common/base/thread.h"
-#include "common/format/xml.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/suite.h"
-#include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/watch_stream.h"
@@ -29,6 +27,7 @@ enum { KEYS = 8, SHARDS = 3, EPOCHS = 16, HOUR_S = 3600 };
 struct object {
     char content; /* 0 if there is no object. */
     time_t stored;
+    bool has_store_key;
 };
 
 struct fake_shard {
@@ -133,17 +132,6 @@ FAKE(enum status, client_send, struct client *, const struct http_call_spec *, c
     return ST_OK;
 }
 
-FAKE(enum status, bucket_route_get, struct client *, const char *, const char *, struct xml **root)
-{
-    static const char document[] = "<ServerSideEncryptionConfiguration><Rule>"
-                                   "<ApplyServerSideEncryptionByDefault/>"
-                                   "</Rule></ServerSideEncryptionConfiguration>";
-    *root = NULL;
-    if (has("default-encryption"))
-        (void)xml_parse(root, document, strlen(document));
-    return ST_OK;
-}
-
 FAKE(struct json *, client_json, const struct client *)
 {
     SCOPED_BUF text = {};
@@ -169,6 +157,7 @@ FAKE(enum status, object_list_next, struct object_list *list, struct listed_obje
     while (list->index < KEYS) {
         size_t i = list->index++;
         const char key[] = {'/', 'b', '/', (char)('a' + i)};
+        object->stored_size = object->size + world.store.objects[i].has_store_key;
         if (has("master-lists-a") ? !i : world.store.objects[i].content || has("master-lists-all"))
             return key_from_bytes(&object->key, key, sizeof key);
     }
@@ -340,10 +329,13 @@ static inline bool transfer(const struct rclone_run *run, const char *const *wor
             from[i].content ? needs_transfer(words, from[i].content, to[i].content) : deletes;
         if (!changes || !is_named(run, i))
             continue;
-        if (to[i].content && run->is_immutable)
+
+        bool is_declined = from[i].has_store_key && !run->changes->allows_unencrypted;
+        if (is_declined || (to[i].content && run->is_immutable))
             good = false;
         else
-            to[i] = (struct object){from[i].content, now_s() + (has("clock-ahead") ? HOUR_S : 0)};
+            to[i] = (struct object){from[i].content,
+                                    .stored = now_s() + (has("clock-ahead") ? HOUR_S : 0)};
     }
     return good;
 }

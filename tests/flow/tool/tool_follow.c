@@ -424,7 +424,7 @@ static void change_objects(const char *event, const char *objects)
     while (*objects) {
         char key = *objects++;
         struct object *object = &world.store.objects[key - 'a'];
-        *object = (struct object){.stored = now_s()};
+        *object = (struct object){.stored = now_s(), .has_store_key = has("default-encryption")};
         if (has_verb(event, "put"))
             object->content = *objects++;
 

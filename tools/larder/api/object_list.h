@@ -50,6 +50,11 @@ static inline bool object_is_folder_marker(const struct listed_object *object)
     return !object->size && object->key.bytes[object->key.len - 1] == '/';
 }
 
+static inline bool object_has_store_key(const struct listed_object *object)
+{
+    return !object->encrypted_size && object->stored_size > object->size;
+}
+
 struct json;
 
 /* Parses an entry of a page that the caller has fetched. Returns false if it is invalid. */

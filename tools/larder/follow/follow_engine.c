@@ -317,15 +317,6 @@ static size_t find_last_events(const struct news *news, const char **events)
     return count;
 }
 
-/* Returns whether TARGET may have the plain text of the source's objects with these names. */
-static bool may_copy(const struct follower *follower, const struct buf *names)
-{
-    SCOPED_BUF bucket = {};
-    return follower->allow_unencrypted ||
-           (source_find_encrypting(follower->master, &follower->prefix, names, &bucket) &&
-            !bucket.len);
-}
-
 /* Applies the events to the target, and requests a comparison if that fails or is not allowed.
  * `is_withheld` says that their keys are withheld. Deletions come first, because in a file system a
  * file and a directory cannot share a name. */
@@ -341,7 +332,7 @@ static void apply_batch(struct follower *follower, const char *const *events, si
     for (unsigned tries = 0; tries < BATCH_TRIES && !((has_deleted || only_adds) && has_copied);
          tries++) {
         interrupt_sleep(tries ? (unsigned)RETRY_MS << (tries - 1) : 0);
-        if (!update_history(follower) || !may_copy(follower, &written))
+        if (!update_history(follower))
             continue;
 
         /*
@@ -825,15 +816,12 @@ static enum comparison run_comparison(struct follower *follower, struct extras *
     if (use == RCLONE_TARGET_IS_UNREADABLE || !examine_source(follower, extras, survey))
         return COMPARISON_FAILED;
 
-    struct buf *bucket = &survey->encrypting;
-    if (!follower->allow_unencrypted && !bucket->len &&
-        !source_find_encrypting(follower->master, &follower->prefix, &survey->samples, bucket))
-        return COMPARISON_FAILED;
-    if (!follower->allow_unencrypted && bucket->len) {
+    /* The source refuses to send such objects anyway, but only this check can say what to do. */
+    if (survey->encrypting.len && !follower->allow_unencrypted) {
         output_error("the store encrypts objects in the bucket %s, but TARGET would get their "
                      "plain text. Use 'larder offsite', which keeps them encrypted, or add "
                      "--allow-unencrypted",
-                     bucket->data);
+                     survey->encrypting.data);
         return COMPARISON_REFUSED;
     }
 
@@ -858,7 +846,6 @@ static enum comparison compare(struct follower *follower)
                                    .claims = &follower->claims};
     enum comparison result = run_comparison(follower, &extras, &survey);
     buf_free(survey.encrypted);
-    buf_free(&survey.samples);
     buf_free(&survey.encrypting);
     extras_free(&extras);
     free_backlog(&backlog);
@@ -1096,8 +1083,11 @@ static int follow(struct follower *follower, const char *path, const char *targe
     SCOPED_BUF source = {};
     buf_addf(&source, "%s%s", path, strchr(":/", path[strlen(path) - 1]) ? "" : "/");
 
-    follower->remotes = (struct rclone_remotes){
-        .source = buf_text(&source), .target = target, .may_change = may_change, .arg = follower};
+    follower->remotes = (struct rclone_remotes){.source = buf_text(&source),
+                                                .target = target,
+                                                .may_change = may_change,
+                                                .arg = follower,
+                                                .allows_unencrypted = follower->allow_unencrypted};
     follower->stream = (struct watch_stream){.on_change = on_change,
                                              .on_heartbeat = on_heartbeat,
                                              .arg = follower,

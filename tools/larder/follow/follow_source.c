@@ -8,8 +8,6 @@
 #include "common/base/log.h"
 #include "common/base/table.h"
 #include "common/format/bucket_name.h"
-#include "tools/larder/api/buckets/bucket_documents.h"
-#include "tools/larder/api/buckets/bucket_route.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/files/name_claims.h"
@@ -70,26 +68,11 @@ static void find_clash(struct key key, size_t prefix_len, const struct extras *l
     }
 }
 
-/* Makes `bucket` that of the object whose name begins the text, and returns whether it has changed.
- */
-static bool enters_bucket(struct buf *bucket, const struct buf *prefix, const char *name)
-{
-    const char *start = prefix->len > 1 ? prefix->data + 1 : name;
-    size_t len = strcspn(start, "/\n");
-    if (len == bucket->len && !strncmp(buf_text(bucket), start, len))
-        return false;
-
-    buf_clear(bucket);
-    buf_add(bucket, start, len);
-    return true;
-}
-
 static bool survey_objects(struct client *client, const struct buf *prefix,
                            const struct extras *listed, struct source_survey *survey)
 {
     struct object_list list = {.client = client, .prefix = prefix, .retry = true};
     struct listed_object object;
-    SCOPED_BUF bucket = {};
     size_t count = 0, common = 0;
     enum status st;
 
@@ -109,10 +92,8 @@ static bool survey_objects(struct client *client, const struct buf *prefix,
         SCOPED_BUF why = {};
         bool has_file = kind == SOURCE_KEY_VERBATIM || kind == SOURCE_KEY_ENCODED;
         bool shares_file = has_file && !name_claims_add(survey->claims, object.key.bytes, &why);
-        if (has_file && enters_bucket(&bucket, prefix, name))
-            buf_addf(&survey->samples, "%.*s\n", (int)strcspn(name, "\n"), name);
-        if (has_file && !object.encrypted_size && object.stored_size > object.size)
-            buf_assign(&survey->encrypting, &bucket);
+        if (has_file && object_has_store_key(&object) && !survey->encrypting.len)
+            buf_add(&survey->encrypting, object.key.bytes + 1, strcspn(object.key.bytes + 1, "/"));
         if (kind == SOURCE_KEY_IMPOSSIBLE || shares_file) {
             if (survey->impossible_keys < LOGGED_KEYS_MAX)
                 source_log_skipped(prefix, name,
@@ -136,38 +117,6 @@ bool source_survey(const char *masters, const struct buf *prefix, const struct e
     bool good = client && knows_all_keys(client, prefix);
     if (good)
         good = survey_objects(client, prefix, listed, survey);
-    client_free(client);
-    return good;
-}
-
-static bool read_default(struct client *client, const char *bucket, bool *encrypts)
-{
-    struct bucket_document document = {};
-    struct bucket_values values = {};
-    enum status st =
-        bucket_route_get(client, bucket, bucket_document_name(BUCKET_ENCRYPT), &document.xml);
-    bucket_document_read(&document, BUCKET_ENCRYPT, &values);
-    bucket_document_free(&document);
-
-    *encrypts = values.encrypts;
-    if (!st && client_status(client) < 500)
-        return true;
-    client_explain(client, st, "read a bucket's default encryption", NULL);
-    return false;
-}
-
-bool source_find_encrypting(const char *masters, const struct buf *prefix, const struct buf *names,
-                            struct buf *bucket)
-{
-    struct client *client = client_new(masters);
-    bool good = client != NULL, encrypts = false;
-    for (const char *name = buf_text(names); good && !encrypts && *name;
-         name = strchr(name, '\n') + 1)
-        if (enters_bucket(bucket, prefix, name))
-            good = read_default(client, buf_text(bucket), &encrypts);
-
-    if (!encrypts)
-        buf_clear(bucket);
     client_free(client);
     return good;
 }

@@ -32,18 +32,12 @@ struct source_survey {
     struct name_claims *claims; /* The caller sets this. The survey replaces its claims. */
     struct buf *encrypted; /* The caller sets this. It gets encrypted objects' names, as lines. */
     bool has_encoded_encrypted; /* Some are left out, because rclone spells them differently. */
-    /* The caller frees these two. */
-    struct buf samples;    /* The name of one object in each bucket, as lines. */
-    struct buf encrypting; /* A bucket with objects that have the store's key, or empty. */
-    struct key clash;      /* The first object that has the name of a folder, if `len` is not 0. */
+    /* A bucket with objects that have the store's key, or empty. The caller frees it. */
+    struct buf encrypting;
+    struct key clash; /* The first object that has the name of a folder, if `len` is not 0. */
 };
 
 /* Lists the source, and logs the first few keys that rclone cannot copy. Prints an error and
  * returns false on failure, or if the master's index may lack keys, as it does after a restore. */
 [[nodiscard]] bool source_survey(const char *masters, const struct buf *prefix,
                                  const struct extras *listed, struct source_survey *survey);
-
-/* Examines the buckets of the objects in `names`, which are sorted lines, and sets `bucket` to the
- * first that has default encryption. Prints an error and returns false on failure. */
-[[nodiscard]] bool source_find_encrypting(const char *masters, const struct buf *prefix,
-                                          const struct buf *names, struct buf *bucket);

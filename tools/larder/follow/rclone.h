@@ -29,6 +29,7 @@ struct rclone_remotes {
     /* If rclone would overwrite the target's files in place, this is the path of a folder in the
      * target where new versions are completed first. rclone_find_prefix() sets it. */
     struct buf staging;
+    bool allows_unencrypted;      /* The target may get the plain text of encrypted objects. */
     bool is_settled;              /* That folder is known not to exist. */
     bool drops_metadata;          /* rclone knows that the target keeps no user metadata. */
     bool is_local;                /* The target is a directory of this machine. */

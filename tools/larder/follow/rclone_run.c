@@ -66,6 +66,9 @@ static void add_options(struct child *child, const struct rclone_run *run, int n
         child_add(child, "--exclude=**//**");
     if (run->changes && run->changes->drops_metadata)
         child_add(child, "--header-download=" HEADER_DROPS_METADATA ":true");
+    /* Unlike --header-download, this also reaches parallel streams and copies within the store. */
+    if (run->changes && !run->changes->allows_unencrypted)
+        child_add(child, "--header=" HEADER_DECRYPT ":no");
     /* rclone applies the user metadata "mode", with which any client could plant a setuid file. */
     if (run->changes && run->changes->is_local)
         child_add(child, "--metadata-set=mode=");
