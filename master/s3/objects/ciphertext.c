@@ -106,6 +106,11 @@ bool ciphertext_is_sent(const struct s3 *s3)
     return s3_header(s3, LABEL) && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
 }
 
+bool ciphertext_is_continued(const struct s3 *s3, const struct meta *upload)
+{
+    return find(upload->headers, LABEL) && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
+}
+
 static struct restore refusal(enum s3_error error, const char *why)
 {
     struct restore result = {.error = error};
