@@ -165,8 +165,8 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
                        "access key without the permission 'ciphertext'");
 
     if (label.has_store_key && !key_ring_find(key_ring_of_process(), label.key_id))
-        return refusal(S3_InvalidRequest, "this store lacks its key. Restore it with the root "
-                                          "password of the store that has encrypted it");
+        return refusal(S3_XLarderKeyMissing, "this store lacks its key. Restore it with the root "
+                                             "password of the store that has encrypted it");
 
     enum status st = label.has_store_key ? ST_OK : s3_may_encrypt(s3, why);
     if (st == ST_DENIED)

@@ -8,7 +8,7 @@
 #include "tests/unit/rows.h"
 #include "tools/larder/offsite/restore/key_plan.h"
 
-enum { VERSIONS_MAX = 8, SIZE = 10, TIME_MS = 5000 };
+enum { VERSIONS_MAX = 8, SIZE = 10, ENCRYPTED_SIZE = 50, TIME_MS = 5000 };
 
 struct example {
     struct line lines[VERSIONS_MAX];
@@ -41,7 +41,8 @@ static void describe(struct example *example, const char *saved, const char *sto
     size_t count = strlen(stored);
     for (size_t i = 0; i < count; i++) {
         char content = stored[count - 1 - i];
-        example->stored[i] = (struct stored_version){content == '-', SIZE, TIME_MS, ""};
+        example->stored[i] =
+            (struct stored_version){.marker = content == '-', .size = SIZE, .time_ms = TIME_MS};
         if (content != '?' && content != '-')
             memset(example->stored[i].md5, content, MD5_HEX);
     }
@@ -144,8 +145,50 @@ TEST(old_versions_are_lost_unless_the_store_has_their_content)
     FOR_EACH (row, rows) {
         struct example example;
         describe(&example, row->saved, row->stored);
-        ck_row(key_plan_count_lost_history(&example.saved, example.stored,
-                                           example.facts.stored_count) == row->lost);
+        ck_row(key_plan_count_lost_history(&example.facts) == row->lost);
+    }
+}
+
+/* Gives the store's versions the store's key. Each ciphertext has the content 'c'. */
+static void encrypt_stored(struct example *example)
+{
+    for (size_t i = 0; i < example->facts.stored_count; i++) {
+        struct stored_version *stored = &example->stored[i];
+        stored->has_store_key = true;
+        stored->plain_size = stored->size;
+        memcpy(stored->plain_md5, stored->md5, MD5_HEX);
+        stored->size = ENCRYPTED_SIZE;
+        memset(stored->md5, 'c', MD5_HEX);
+    }
+}
+
+TEST(an_encrypted_version_is_compared_in_the_form_that_the_copy_has)
+{
+    static const struct {
+        const char *name;
+        enum bucket_mode mode;
+        const char *saved, *stored;
+        bool saves_ciphertext;
+        enum key_verdict verdict;
+        size_t lost;
+    } rows[] = {
+        {"the same plain text", MODE_OPEN, "12", "12", false, KEY_SAME, 0},
+        {"other plain text", MODE_OPEN, "12", "3", false, KEY_DIFFERS, 1},
+        {"a multipart upload", MODE_OPEN, "1", "?", false, KEY_UNCOMPARED, 0},
+        {"a history has arrived", MODE_HISTORY, "12", "12", false, KEY_ARRIVED, 0},
+        {"the same ciphertext", MODE_OPEN, "c", "1", true, KEY_SAME, 0},
+        {"other ciphertext", MODE_OPEN, "1", "1", true, KEY_DIFFERS, 0},
+    };
+
+    FOR_EACH (row, rows) {
+        struct example example;
+        describe(&example, row->saved, row->stored);
+        encrypt_stored(&example);
+        example.lines[0].version.encrypted_size = row->saves_ciphertext ? ENCRYPTED_SIZE : 0;
+        example.facts.mode = row->mode;
+
+        ck_row(key_plan_make(&example.facts).verdict == row->verdict);
+        ck_row(key_plan_count_lost_history(&example.facts) == row->lost);
     }
 }
 

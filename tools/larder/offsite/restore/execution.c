@@ -74,6 +74,14 @@ static void end_bucket(struct execution *execution, struct restored_bucket *buck
                      bucket->name);
         return;
     }
+    if (bucket->awaits_key) {
+        output_error("/%s/ stays closed to clients, because the versions, locks or ACLs of its "
+                     "encrypted objects could not be added later. Repeat the command with "
+                     "--root-password-file. To open the bucket without those objects, repeat it "
+                     "with --salvage",
+                     bucket->name);
+        return;
+    }
     if (bucket->awaits_files) {
         output_error("/%s/ stays closed to clients, because files are missing or corrupt whose "
                      "versions, locks or ACLs could not be added later. Repeat the command with "

@@ -14,6 +14,20 @@ bool key_plan_lacks_headers(const struct line *line)
     return !line->version.marker && state != HEADERS_COMPLETE && state != HEADERS_UNKNOWN;
 }
 
+struct content {
+    uint64_t size;
+    const char *md5;
+};
+
+/* Returns the content of the store's version in the form that the line has. A bucket with default
+ * encryption encrypts a plain object when that is restored. */
+static struct content content_for(const struct line *line, const struct stored_version *stored)
+{
+    if (stored->has_store_key && !line->version.encrypted_size)
+        return (struct content){stored->plain_size, stored->plain_md5};
+    return (struct content){stored->size, stored->md5};
+}
+
 /* --- A closed bucket --- */
 
 bool key_plan_needs_closed_bucket(const struct key_lines *saved)
@@ -40,8 +54,10 @@ static bool comes_from(const struct key_facts *facts, const struct stored_versio
         return stored->marker == line->version.marker;
     if (line->lacks || (key_plan_lacks_headers(line) && !facts->salvages))
         return false;
-    return stored->size == line_stored_size(&line->version) &&
-           (!*stored->md5 || !strcmp(stored->md5, line->version.md5));
+
+    const struct content content = content_for(line, stored);
+    return content.size == line_stored_size(&line->version) &&
+           (!*content.md5 || !strcmp(content.md5, line->version.md5));
 }
 
 /*
@@ -73,7 +89,7 @@ static bool find_progress(const struct key_facts *facts, struct key_plan *plan)
 
 bool key_plan_seems_truncated(const struct line *line, const struct stored_version *stored)
 {
-    return line->unchecked && line_stored_size(&line->version) < stored->size &&
+    return line->unchecked && line_stored_size(&line->version) < content_for(line, stored).size &&
            line->version.time_ms / 1000 == stored->time_ms / 1000;
 }
 
@@ -88,11 +104,13 @@ static enum key_verdict compare_current(const struct key_facts *facts)
 
     if (key_plan_seems_truncated(line, stored) && !facts->salvages)
         return KEY_TRUNCATED;
-    if (stored->size != line_stored_size(&line->version))
+
+    const struct content content = content_for(line, stored);
+    if (content.size != line_stored_size(&line->version))
         return KEY_DIFFERS;
-    if (!*stored->md5 || !*line->version.md5)
+    if (!*content.md5 || !*line->version.md5)
         return KEY_UNCOMPARED;
-    return strcmp(stored->md5, line->version.md5) ? KEY_DIFFERS : KEY_SAME;
+    return strcmp(content.md5, line->version.md5) ? KEY_DIFFERS : KEY_SAME;
 }
 
 struct key_plan key_plan_make(const struct key_facts *facts)
@@ -113,30 +131,37 @@ struct key_plan key_plan_make(const struct key_facts *facts)
 
 /* --- What does not return --- */
 
-static int order_by_md5(const void *first, const void *second)
+enum { MD5_TEXT = MD5_HEX + 1 };
+
+static int order_md5s(const void *first, const void *second)
 {
-    const struct stored_version *a = first, *b = second;
-    return strcmp(a->md5, b->md5);
+    return strcmp(first, second);
 }
 
-bool key_plan_is_lost(const struct line *line, const struct stored_version *sorted, size_t count)
+void key_plan_collect_md5s(const struct key_facts *facts, struct buf *md5s)
 {
-    if (line->version.marker)
-        return false;
-
-    struct stored_version wanted = {};
-    memcpy(wanted.md5, line->version.md5, strnlen(line->version.md5, MD5_HEX));
-    return !count || !bsearch(&wanted, sorted, count, sizeof wanted, order_by_md5);
+    for (size_t i = 0; i < facts->stored_count; i++) {
+        buf_add(md5s, facts->stored[i].md5, MD5_TEXT);
+        if (facts->stored[i].has_store_key)
+            buf_add(md5s, facts->stored[i].plain_md5, MD5_TEXT);
+    }
+    if (md5s->len)
+        qsort(md5s->data, md5s->len / MD5_TEXT, MD5_TEXT, order_md5s);
 }
 
-size_t key_plan_count_lost_history(const struct key_lines *saved, struct stored_version *stored,
-                                   size_t stored_count)
+bool key_plan_is_lost(const struct line *line, const struct buf *md5s)
 {
-    if (stored_count)
-        qsort(stored, stored_count, sizeof *stored, order_by_md5);
+    return !line->version.marker &&
+           !bsearch(line->version.md5, buf_text(md5s), md5s->len / MD5_TEXT, MD5_TEXT, order_md5s);
+}
+
+size_t key_plan_count_lost_history(const struct key_facts *facts)
+{
+    SCOPED_BUF md5s = {};
+    key_plan_collect_md5s(facts, &md5s);
 
     size_t lost = 0;
-    for (size_t i = 1; i < saved->count; i++)
-        lost += key_plan_is_lost(&saved->lines[i], stored, stored_count);
+    for (size_t i = 1; i < facts->saved->count; i++)
+        lost += key_plan_is_lost(&facts->saved->lines[i], &md5s);
     return lost;
 }

@@ -10,6 +10,11 @@ struct stored_version {
     uint64_t size; /* The stored size, as in line_stored_size(). */
     uint64_t time_ms;
     char md5[MD5_HEX + 1]; /* It is "" if the store does not know it. */
+
+    /* If the store's key has encrypted the version, these describe its plain text. */
+    bool has_store_key;
+    uint64_t plain_size;
+    char plain_md5[MD5_HEX + 1];
 };
 
 enum bucket_mode {
@@ -58,9 +63,9 @@ struct key_plan key_plan_make(const struct key_facts *facts);
 [[nodiscard]] bool key_plan_seems_truncated(const struct line *line,
                                             const struct stored_version *stored);
 
-/* Returns how many old versions have a content that the store lacks. This reorders `stored`. */
-size_t key_plan_count_lost_history(const struct key_lines *saved, struct stored_version *stored,
-                                   size_t stored_count);
-/* Returns whether the line is such a version. It needs the versions in that new order. */
-[[nodiscard]] bool key_plan_is_lost(const struct line *line, const struct stored_version *sorted,
-                                    size_t count);
+/* Fills an empty buffer with the MD5s of the store's versions, for key_plan_is_lost(). */
+void key_plan_collect_md5s(const struct key_facts *facts, struct buf *md5s);
+/* Returns whether the line is an object whose content the store lacks. */
+[[nodiscard]] bool key_plan_is_lost(const struct line *line, const struct buf *md5s);
+/* Returns how many old versions are lost in that sense. */
+size_t key_plan_count_lost_history(const struct key_facts *facts);

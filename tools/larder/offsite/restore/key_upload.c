@@ -213,6 +213,8 @@ static enum attempt restore_object(struct key_job *job, const struct line *line)
 
     struct saved_file file = {job->source, job->lines, .line = line};
     enum attempt attempt = saved_file_send(&file, send_file, job);
+    if (attempt == ATTEMPT_NO_KEY)
+        note(job, RESULT_NO_KEY, line);
     if (attempt != ATTEMPT_DONE)
         return attempt;
 
@@ -250,14 +252,15 @@ static enum attempt finish_arrived(const struct key_job *job, const struct line 
 
 /* --- One key --- */
 
-/* Stops the key if a file from another disk could not take its place later. */
-static enum attempt meet_bad_file(const struct key_job *job)
+/* Handles a version that another disk or the root password could bring back. Stops the key, and
+ * sets the bucket's flag `awaits`, if that version could not take its place later. */
+static enum attempt meet_obstacle(const struct key_job *job, atomic_bool *awaits)
 {
     if (job->source->options->salvage || place_of(job) < PLACE_CLOSED ||
         !key_plan_needs_closed_bucket(job->lines))
         return ATTEMPT_SKIPPED;
 
-    job->bucket->awaits_files = true;
+    *awaits = true;
     return ATTEMPT_FAILED;
 }
 
@@ -275,7 +278,9 @@ static enum attempt add_versions(struct key_job *job)
         attempt =
             line->version.marker ? add_marker(job, line, RESULT_MARKER) : restore_object(job, line);
         if (attempt == ATTEMPT_BAD_FILE)
-            attempt = meet_bad_file(job);
+            attempt = meet_obstacle(job, &job->bucket->awaits_files);
+        if (attempt == ATTEMPT_NO_KEY)
+            attempt = meet_obstacle(job, &job->bucket->awaits_key);
         if (attempt == ATTEMPT_DONE)
             has_object = !line->version.marker;
     }
@@ -299,7 +304,7 @@ static enum restore_result compare_headers(const struct key_job *job)
 static enum restore_result compare_existing(const struct key_job *job, enum key_verdict verdict)
 {
     char md5[MD5_HEX + 1];
-    enum attempt attempt = uploader_hash_object(job->uploader, &job->lines->key, md5);
+    enum attempt attempt = uploader_hash_object(job->uploader, job->lines, md5);
     if (attempt != ATTEMPT_DONE)
         return attempt == ATTEMPT_STOPPED ? RESULT_FAILED : RESULT_UNREADABLE;
     if (!strcmp(md5, job->lines->lines->version.md5))
@@ -314,7 +319,7 @@ static bool is_truncated_by_mtime(const struct key_job *job, const struct line *
         return false;
 
     struct stored_version stored;
-    uploader_find_mtime(job->uploader, &job->lines->key, &stored);
+    uploader_find_mtime(job->uploader, job->lines, &stored);
     return key_plan_seems_truncated(line, &stored);
 }
 

@@ -228,9 +228,12 @@ static void name_difference(struct plan *plan, const struct key_facts *facts,
 static void name_lost_history(const struct plan *plan, const struct key_facts *facts)
 {
     const struct file_table *files = &plan->source->chosen.copy.files;
+    SCOPED_BUF md5s = {};
+    key_plan_collect_md5s(facts, &md5s);
+
     for (size_t i = 1; i < facts->saved->count; i++) {
         const struct line *line = &facts->saved->lines[i];
-        if (!key_plan_is_lost(line, facts->stored, facts->stored_count))
+        if (!key_plan_is_lost(line, &md5s))
             continue;
 
         SCOPED_BUF name = {}, encoded_key = {}, encoded_name = {};
@@ -356,8 +359,7 @@ static void plan_key(struct plan *plan, struct restored_bucket *bucket,
 
     bool gets_history = facts.mode == MODE_HISTORY &&
                         (decided.verdict == KEY_ABSENT || decided.verdict == KEY_ARRIVED);
-    size_t lost =
-        gets_history ? 0 : key_plan_count_lost_history(lines, cursor->versions, cursor->count);
+    size_t lost = gets_history ? 0 : key_plan_count_lost_history(&facts);
     decided.loses_history = lost && !decided.has_gap;
     if (lost && options->dry_run)
         name_lost_history(plan, &facts);

@@ -41,6 +41,7 @@ struct restored_bucket {
     struct lifecycle *saved_rules, *present_rules; /* Each may be NULL. */
     atomic_bool has_failed;                        /* A closed bucket must then stay closed. */
     atomic_bool awaits_files; /* It has failed for files that another disk may have. */
+    atomic_bool awaits_key;   /* It has failed for objects whose key the store lacks. */
     bool has_ended;
 };
 

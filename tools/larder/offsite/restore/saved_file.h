@@ -20,6 +20,7 @@ enum attempt {
     ATTEMPT_DONE,
     ATTEMPT_CORRUPT,  /* The file is corrupt, which has not been reported yet. */
     ATTEMPT_BAD_FILE, /* The file is missing or corrupt, which has been reported. */
+    ATTEMPT_NO_KEY,   /* The store lacks the key that has encrypted the file. */
     ATTEMPT_SKIPPED,  /* The copy has another fault, which has been reported. */
     ATTEMPT_EXISTS,   /* The store has an object that the plan did not know of. */
     ATTEMPT_FAILED,   /* The reason has been reported. A later restore may succeed. */

@@ -39,6 +39,9 @@ static void add_version(struct store_cursor *cursor)
     version->size = listed->stored_size;
     version->time_ms = listed->time_ms;
     memcpy(version->md5, listed->stored_md5, sizeof version->md5);
+    version->has_store_key = object_has_store_key(listed);
+    version->plain_size = listed->size;
+    memcpy(version->plain_md5, listed->md5, sizeof version->plain_md5);
 }
 
 void store_cursor_take(struct store_cursor *cursor, const struct key *key)

@@ -44,6 +44,10 @@ static const struct {
                            "The copy lacks the headers of # object~, which may include an "
                            "encryption label or tags. Try another state with --at. To restore an "
                            "object without them, give its name and --salvage."},
+    [RESULT_NO_KEY] = {"encrypted with a missing key",
+                       "Could not restore # object~ whose encryption key this store lacks. The "
+                       "root password of the copied store opens that key; see "
+                       "--root-password-file."},
     [RESULT_SALVAGED] = {"salvaged", "Salvaged # object~, whose bytes or headers may be wrong."},
     [RESULT_HIDDEN] = {"left deleted",
                        "Added a delete marker to # key~ whose current object is not restored, so "

@@ -10,6 +10,7 @@
 #include "common/format/xml.h"
 #include "common/http/client/http_client.h"
 #include "common/http/client/http_fetch.h"
+#include "common/protocol/ciphertext.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/import_claim.h"
 #include "tools/larder/import/kept_upload.h"
@@ -240,6 +241,9 @@ enum attempt uploader_put(struct uploader *uploader, struct file_upload *upload)
         }
     } while (response.retries);
 
+    if (plan_uses_s3(key) && xml_has_text(uploader->s3.error, "Code", "XLarderKeyMissing"))
+        return ATTEMPT_NO_KEY;
+
     /* For a wrong Content-MD5, S3 responds with 400, and the native API with 422. */
     if ((response.http == 400 || response.http == 422) && !file->is_corrupt)
         return examine_refused(file);
@@ -281,13 +285,22 @@ enum attempt uploader_add_marker(struct uploader *uploader, const struct key *ke
 
 /* --- Reading an object --- */
 
-void uploader_find_mtime(struct uploader *uploader, const struct key *key,
+/* Returns a request that reads the store's object in the form that the copy has. */
+static struct remote_request read_request(const char *method, const struct key_lines *saved)
+{
+    bool is_plain = !saved->lines->version.encrypted_size;
+    return (struct remote_request){.method = method,
+                                   .headers = is_plain ? HEADER_DECRYPT ": yes\n" : NULL};
+}
+
+void uploader_find_mtime(struct uploader *uploader, const struct key_lines *saved,
                          struct stored_version *found)
 {
+    const struct key *key = &saved->key;
     *found = (struct stored_version){};
     if (!plan_uses_s3(key) || !connect_for(uploader, key))
         return;
-    if (send_s3(uploader, key, (struct remote_request){.method = "HEAD"}).http != 200)
+    if (send_s3(uploader, key, read_request("HEAD", saved)).http != 200)
         return;
 
     uint64_t seconds;
@@ -297,13 +310,15 @@ void uploader_find_mtime(struct uploader *uploader, const struct key *key,
         found->time_ms = seconds * 1000;
 }
 
-static bool fetch_headers(struct uploader *uploader, const struct key *key, struct buf *lines)
+static bool fetch_headers(struct uploader *uploader, const struct key_lines *saved,
+                          struct buf *lines)
 {
+    const struct key *key = &saved->key;
     if (!connect_for(uploader, key))
         return false;
 
     if (plan_uses_s3(key)) {
-        if (send_s3(uploader, key, (struct remote_request){.method = "HEAD"}).http != 200)
+        if (send_s3(uploader, key, read_request("HEAD", saved)).http != 200)
             return false;
         http_fetch_each_header(uploader->s3.fetcher, header_match_collect, lines);
         return true;
@@ -324,7 +339,7 @@ enum header_match uploader_compare_headers(struct uploader *uploader, const stru
         return MATCH_SAME;
 
     SCOPED_BUF present = {};
-    if (!fetch_headers(uploader, &saved->key, &present))
+    if (!fetch_headers(uploader, saved, &present))
         return MATCH_UNKNOWN;
     return header_match_compare(version, &present);
 }
@@ -337,9 +352,10 @@ static bool hash_piece(void *digest, const char *data, size_t len)
 
 /* A corrupt replica ends its response early, so even a failure without a response may concern only
  * this object. */
-enum attempt uploader_hash_object(struct uploader *uploader, const struct key *key,
+enum attempt uploader_hash_object(struct uploader *uploader, const struct key_lines *saved,
                                   char md5[MD5_HEX + 1])
 {
+    const struct key *key = &saved->key;
     struct md5 *digest = connect_for(uploader, key) ? md5_new() : NULL;
     if (!digest)
         return ATTEMPT_STOPPED;
@@ -347,7 +363,9 @@ enum attempt uploader_hash_object(struct uploader *uploader, const struct key *k
     enum status st;
     struct response response;
     if (plan_uses_s3(key)) {
-        const struct remote_request request = {.method = "GET", .write = hash_piece, .arg = digest};
+        struct remote_request request = read_request("GET", saved);
+        request.write = hash_piece;
+        request.arg = digest;
         response = send_s3(uploader, key, request);
         st = uploader->s3.st;
     } else {

@@ -34,7 +34,7 @@ struct file_upload {
 
 /* Sets the size of the store's object, and the time in its metadata "mtime", which a mirror has
  * given to its file. Both are 0 if the object cannot be examined. */
-void uploader_find_mtime(struct uploader *uploader, const struct key *key,
+void uploader_find_mtime(struct uploader *uploader, const struct key_lines *saved,
                          struct stored_version *found);
 /* Compares the headers of the key's current objects. A line that lacks some headers, such as a
  * mirror's, matches any object. */
@@ -42,5 +42,6 @@ void uploader_find_mtime(struct uploader *uploader, const struct key *key,
                                                          const struct key_lines *saved);
 /* Reads the store's object, and computes its MD5. Returns ATTEMPT_FAILED if the store responds, but
  * cannot supply the object. */
-[[nodiscard]] enum attempt uploader_hash_object(struct uploader *uploader, const struct key *key,
+[[nodiscard]] enum attempt uploader_hash_object(struct uploader *uploader,
+                                                const struct key_lines *saved,
                                                 char md5[MD5_HEX + 1]);
