@@ -68,6 +68,7 @@ static void probe_replica(struct http_fetcher *fetcher, const struct inventory *
 struct encryption {
     bool is_on, has_client_key;
     uint64_t plain_size;
+    char plain_md5[MD5_HEX + 1]; /* It is "" if the store does not know it. */
 };
 
 /* Returns the stored size that the master lists for this version, or -1 if it is not known. A coded
@@ -90,7 +91,9 @@ static int64_t find_size(struct client *client, const struct info *info,
     }
 
     if (known && object.stored_size != object.size) {
-        *encryption = (struct encryption){true, object.encrypted_size > 0, object.size};
+        *encryption = (struct encryption){true, object.encrypted_size > 0, object.size, ""};
+        if (object_has_store_key(&object))
+            memcpy(encryption->plain_md5, object.md5, sizeof object.md5);
         return (int64_t)object.stored_size;
     }
     if (info->record.manifest_count)
@@ -218,7 +221,7 @@ static void print_list(const char *title, char *const *list, size_t count)
 
 /* Prints the key and its state. The generation and MD5 are meaningful only for live and unlinked
  * keys. */
-static void print_record(const struct info *info)
+static void print_record(const struct info *info, bool is_encrypted)
 {
     const struct record *record = &info->record;
     SCOPED_BUF key = {};
@@ -231,8 +234,8 @@ static void print_record(const struct info *info)
     if (!info_is_visible(record))
         return;
 
-    say("generation: %" PRIu64 "\nmd5:        %s\n", record->generation,
-        record->md5[0] ? record->md5 : "not known");
+    say("generation: %" PRIu64 "\nmd5:        %s%s\n", record->generation,
+        record->md5[0] ? record->md5 : "not known", is_encrypted ? " (of the ciphertext)" : "");
     if (in_history || record->naming == NAMING_VERSION) {
         const char *kind = in_history ? "old" : "current";
         if (naming_is_marker(record->naming))
@@ -326,31 +329,36 @@ static bool print_key(struct client *client, struct http_fetcher *fetcher,
     struct probes probes;
     bool ok;
     struct encryption encryption = {};
+    int64_t size = find_size(client, info, &encryption);
 
     if (json) {
         add_record_json(info, &out);
         add_properties(client, info, true, &out);
-        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &encryption), &probes);
+        ok = probe_replicas(fetcher, volumes, info, size, &probes);
         if (encryption.is_on) {
             json_put_text(&out, "encryption", encryption.has_client_key ? "SSE-C" : "SSE-S3");
             json_put_uint(&out, "plain_size", encryption.plain_size);
         }
+        if (*encryption.plain_md5)
+            json_put_text(&out, "plain_md5", encryption.plain_md5);
         add_replicas_json(&probes, &out);
         json_close_object(&out);
         say("%s\n", buf_text(&out));
     } else {
-        print_record(info);
+        print_record(info, encryption.is_on);
         add_properties(client, info, false, &out);
         say("%s", buf_text(&out));
         print_counts(&info->record);
         (void)fflush(stdout); /* A volume server may take seconds to respond. */
 
-        ok = probe_replicas(fetcher, volumes, info, find_size(client, info, &encryption), &probes);
+        ok = probe_replicas(fetcher, volumes, info, size, &probes);
         print_replicas(&probes);
         if (encryption.is_on)
             say("encrypted:  with %s, %" PRIu64 " bytes of plain text\n",
                 encryption.has_client_key ? "a client's key (SSE-C)" : "the store's key (SSE-S3)",
                 encryption.plain_size);
+        if (*encryption.plain_md5)
+            say("plain md5:  %s\n", encryption.plain_md5);
         print_pending_work(info);
     }
 
@@ -469,7 +477,8 @@ static const char summary[] =
     "line, characters beyond ASCII and any '=' in the tag's key are percent-encoded.\n\n"
     "An encrypted object has the line 'encrypted', or in JSON\n"
     "\"encryption\":\"SSE-C\" or \"SSE-S3\", and \"plain_size\":N. Its MD5 and replicas are the\n"
-    "ciphertext's.\n\n"
+    "ciphertext's. If the store knows the MD5 of the plain text, that is in the line\n"
+    "'plain md5', or in \"plain_md5\".\n\n"
     "--json prints {\"key\":encoded, \"state\":S, \"generation\":N, \"md5\":hex or \"\",\n"
     "\"replicas\":[{\"location\":L, \"state\":S, \"size\":N}, ...]}. If they apply, it adds\n"
     "\"version\":ID, \"marker\":true|false, \"retention\":{\"mode\":M, \"until\":TIME},\n"
