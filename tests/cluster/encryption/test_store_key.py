@@ -1,8 +1,10 @@
 """A store with a strong root password, and with its secrets off the data disks, encrypts with its own key."""
 import os
+import re
 import shutil
+from concurrent.futures import ThreadPoolExecutor
 
-from client_keys import encryption_that_blocks
+from client_keys import encryption_that_blocks, sse_c_headers
 from command_runner import ANY
 from harness import file_path, md5
 from namespaces import NetworkTest
@@ -13,8 +15,10 @@ from s3_stores import DEFAULT_ENCRYPTION
 from store_keys import AES256, ROOT, Site, bytes_below, traces_of
 from store_secrets import write_secret
 from supervised import ServerTest, wipe
+from waiting import wait_for
 
 OTHER_PASSWORD = "the-password-of-another-store"
+LABEL = "x-amz-meta-larder-encrypted"
 RCLONE_MD5 = {"x-amz-meta-md5chksum": "a value that a restore must keep"}
 
 
@@ -86,7 +90,10 @@ class Requests(StoreKeyTest):
         self.start_encrypting()
         etags = self.put_every_kind()
         self.assert_served(etags)
-        self.assertIn("the store's key (SSE-S3), 100 bytes", self.site.larder("stat", "safe/small"))
+        stat = self.site.larder("stat", "safe/small")
+        self.assertIn("the store's key (SSE-S3), 100 bytes", stat)
+        self.assertRegex(stat, r"(?m)^md5: +\w+ \(of the ciphertext\)$")
+        self.assertRegex(stat, f"(?m)^plain md5: +{md5(self.stored['/safe/small'])}$")
         self.site.larder("verify", "--deep")
 
         # The same search finds a plain object.
@@ -147,13 +154,95 @@ class Requests(StoreKeyTest):
             self.assertEqual(texts(document, "Rule/*/SSEAlgorithm"), algorithms)
             self.assertEqual(texts(document, "Rule/*/EncryptionType"), ["SSE-C"])
 
-    @needs_rclone
+    def test_an_upload_that_began_before_the_default_stores_no_more_plain_text(self):
+        self.start_site().larder("put", "safe/older", "-", data="older")
+        early, late = os.urandom(len(PART)), os.urandom(100)
+        plain = self.begin_multipart("/safe/plain", [early])
+        encrypted = self.begin_multipart("/safe/encrypted", [early], AES256)
+
+        self.site.larder("bucket", "safe", "--encrypt")
+
+        refusals = [self.s3.put("/safe/plain", late, uploadId=plain, partNumber=2),
+                    self.s3.copy("/safe/older", "/safe/plain", uploadId=plain, partNumber=2),
+                    self.s3.complete("/safe/plain", plain, [early])]
+        for refusal in refusals:
+            self.assert_s3_error(refusal, 400, "InvalidRequest")
+            self.assertIn("upload the object again", text(refusal, "Message"))
+        self.expect(self.s3.get("/safe/plain"), 404)
+        self.expect(self.s3.delete("/safe/plain", uploadId=plain), 204)
+
+        # An upload that has asked for encryption continues.
+        self.ok(self.s3.put("/safe/encrypted", late, uploadId=encrypted, partNumber=2))
+        self.ok(self.s3.complete("/safe/encrypted", encrypted, [early, late]))
+        self.assert_object("/safe/encrypted", early + late, AES256)
+
+    def test_the_default_accepts_parts_that_restore_ciphertext(self):
+        """rclone restores a large object from a mirror in this way. Its upload has no encryption key."""
+        self.start_site(options=["--secrets-dir", "system", "--client-keys"])
+        self.site.larder("bucket", "safe", "--create", "--encrypt")
+        self.ok(self.s3.put("/safe/keyed", b"content", sse_c_headers()))
+        backup = self.site.s3_as(self.site.add_key("backup", "--permissions", "write,ciphertext"))
+        saved = self.ok(backup.get("/safe/keyed"))
+        self.expect(self.s3.delete("/safe/keyed"), 204)
+
+        label = {LABEL: saved.headers[LABEL]}
+        upload = text(self.ok(backup.post("/safe/keyed", None, label, uploads="")), "UploadId")
+        self.ok(backup.put("/safe/keyed", saved.body, uploadId=upload, partNumber=1))
+        self.ok(backup.complete("/safe/keyed", upload, [saved.body]))
+
+        self.assertEqual(self.s3.get("/safe/keyed", sse_c_headers()).body, b"content")
+
+
+@needs_rclone
+class Mirrors(StoreKeyTest):
+    def define_store(self):
+        self.site.env["SSL_CERT_FILE"] = self.server.settings["tls-ca"]
+        self.site.define_remote("store", self.s3)
+
+    def follow_until_an_upload_is_encrypted(self, target):
+        """Follows a bucket without a default, in which an upload asks for encryption after the comparison."""
+        self.ok(self.s3.put("/other"))
+        self.ok(self.s3.put("/other/plain", b"plain"))
+        self.define_store()
+        stamp = self.site.home / "stamp"
+
+        with ThreadPoolExecutor() as pool:
+            job = pool.submit(self.site.larder, "follow", "--stamp", stamp, "--master", self.server.url,
+                              "store:other", target, exit_status=2)
+            wait_for("the first comparison has ended", lambda: stamp.exists() or job.done())
+            self.put("/other/late", 100, AES256)
+            self.assertIn("encrypts objects in the bucket other", job.result())
+
+    def test_a_running_mirror_does_not_download_an_object_that_asked_for_encryption(self):
+        self.start_site()
+        mirror = new_directory(self)
+
+        self.follow_until_an_upload_is_encrypted(mirror)
+
+        self.assertEqual(tree_below(mirror), {"/plain": b"plain"})
+
+    def test_a_running_mirror_does_not_copy_such_an_object_within_the_store(self):
+        self.start_site().larder("bucket", "mirror", "--create")
+
+        self.follow_until_an_upload_is_encrypted("store:mirror")
+
+        self.assertEqual(texts(self.s3.get("/mirror"), "Contents/Key"), ["plain"])
+
+    def test_a_default_that_declared_disks_provide_does_not_stop_a_mirror(self):
+        self.start_site(options=["--encrypted-disks"]).larder("bucket", "safe", "--create", "--encrypt")
+        self.put("/safe/small", 100)
+        self.define_store()
+        mirror = new_directory(self)
+
+        self.site.larder("follow", "--once", "--master", self.server.url, "store:", mirror)
+
+        self.assertEqual(tree_below(mirror), self.stored)
+
     def test_a_mirror_gets_the_plain_text_only_on_request(self):
         self.start_encrypting()
         self.put("/safe/small", 100)
         self.site.larder("bucket", "safe", "--encrypt", "off")  # The object stays encrypted.
-        self.site.env["SSL_CERT_FILE"] = self.server.settings["tls-ca"]
-        self.site.define_remote("store", self.s3)
+        self.define_store()
         mirror = new_directory(self)
         follow = "follow", "--once", "--master", self.server.url, "store:", mirror
 
@@ -304,9 +393,11 @@ class LostKeys(StoreKeyTest):
 
 
 class Backups(StoreKeyTest):
-    def back_up_and_lose_the_store(self, **new_site):
+    def back_up_and_lose_the_store(self, prepare=None, **new_site):
         self.start_encrypting()
         self.etags = self.put_every_kind()
+        if prepare:
+            prepare()
         self.target = new_directory(self) / "copy"
         self.assertIn("The copy is complete", self.site.larder("offsite", "setup", self.target, "--nightly"))
         self.assert_hidden(self.target)
@@ -347,10 +438,54 @@ class Backups(StoreKeyTest):
         self.assertIn("this store could not protect it", output)
         self.assertFalse((self.server / "a/key-ring").exists())
 
-    def test_a_restore_without_the_key_says_so_and_fails(self):
-        self.back_up_and_lose_the_store()
+    def test_a_restore_without_the_key_fails_but_restores_the_rest(self):
+        self.back_up_and_lose_the_store(lambda: self.ok(self.s3.put("/other/plain", b"plain")))
 
         output = self.restore("--without-keys", exit_status=1)
 
         self.assertIn("will not return", output)
         self.assertIn(f"Could not restore {len(self.stored)} objects", output)
+        self.assertNotIn("stays closed", output)
+        self.assert_object("/other/plain", b"plain")
+
+        # The password still brings the objects back later.
+        self.restore("--root-password-file", self.password_file)
+        self.expect(self.s3.delete("/other/plain"), 204)
+        self.assert_served(self.etags)
+
+    def test_a_history_without_its_key_keeps_the_bucket_closed_until_it_is_given_up(self):
+        def add_history():
+            self.site.larder("bucket", "safe", "--versioning")
+            self.put("/safe/small", 100)
+        self.back_up_and_lose_the_store(add_history)
+
+        output = self.restore("--without-keys", exit_status=1)
+        self.assertRegex(output, "/safe/ stays closed.*--root-password-file.*--salvage")
+        self.assertNotIn("/other/ stays closed", output)
+        self.expect(self.s3.put("/safe/new", b"new"), 403)
+
+        self.restore("--without-keys", "--salvage", exit_status=1)
+        self.ok(self.s3.put("/safe/new", b"new"))
+
+    def test_a_plain_object_is_identical_to_what_the_bucket_has_encrypted(self):
+        self.start_site().larder("bucket", "safe", "--create")
+        parts = [os.urandom(len(PART)), b"end"]
+        for name in "restored", "changed":
+            self.ok(self.s3.put("/safe/" + name, b"first", RCLONE_MD5))
+        self.put_in_parts("/safe/parts", parts)
+        self.target = new_directory(self) / "copy"
+        self.site.larder("offsite", "setup", self.target, "--nightly")
+
+        # The restore encrypts one object. Clients upload the others again, and change one of them.
+        self.site.larder("bucket", "safe", "--encrypt")
+        self.expect(self.s3.delete("/safe/restored"), 204)
+        self.ok(self.s3.put("/safe/changed", b"later", RCLONE_MD5))
+        self.put_in_parts("/safe/parts", parts)
+        self.assertIn("Restored and verified 1 object", self.restore())
+        self.assert_object("/safe/restored", b"first", AES256)
+
+        differences = re.findall(r"(?m)^(?:differs|newer in the store): (.*)", self.restore("--dry-run"))
+        self.assertEqual(differences, ["/safe/changed"])
+        output = self.restore()
+        self.assertIn("Found 2 identical objects", output)
+        self.assertIn("Kept 1 differing object", output)
