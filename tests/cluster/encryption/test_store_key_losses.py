@@ -2,6 +2,7 @@
 
 Each seed stores an encrypted object and a plain twin, lets a mishap follow at once, and reads all pairs.
 test_reopen.py restores a lost system disk with `larder init`, and replaces leaked secrets.
+The fault suite's test_store_key_faults.py has the power cuts and the takeovers.
 """
 import os
 import random
@@ -50,17 +51,25 @@ class Losses(S3Test, ServerTest):
         self.site.password_file.write_text(os.urandom(12).hex())
         self.start()
 
+    def restore_the_oldest_index(self):
+        """The backup is from before the store's first encrypted object, so it has no key ring."""
+        self.site.server.stop(signal.SIGKILL)
+        shutil.rmtree(self.site.server / "a/index")
+        self.site.larder("restore", self.site.server / "backup", "--db", self.site.server / "a/index")
+        self.start()
+        self.site.larder("verify", "--repair")
+
     def lose_everything(self):
         target, recorded = new_directory(self) / "copy", new_directory(self) / "password"
         self.site.larder("offsite", "setup", target, "--nightly")
         shutil.copy(self.site.password_file, recorded)
         self.site.destroy()
 
-        self.site, self.options = Site(self, os.urandom(12).hex()), []
+        self.found_store(os.urandom(12).hex())
         self.site.larder("offsite", "restore", "--from", target, "--yes", "--root-password-file", recorded)
 
     MISHAPS = (kill, lose_the_index_disk, lose_the_other_disk, change_the_secret, change_the_secret,
-               change_the_password, lose_everything)
+               change_the_password, restore_the_oldest_index, lose_everything)
 
     # --- The test ---
 
@@ -74,8 +83,12 @@ class Losses(S3Test, ServerTest):
                 key = "/pairs/" + twin + name
                 self.assertEqual(self.soon(lambda key=key: self.site.s3.get(key), 200).body, content, key)
 
+    def found_store(self, *password):
+        self.site, self.options = Site(self, *password), []
+        self.site.larder("backup", self.site.server / "backup")
+
     def begin(self):
-        self.site, self.options = Site(self), []
+        self.found_store()
         self.ok(self.site.s3.put("/pairs"))
 
     def test_every_object_survives(self):
