@@ -176,6 +176,18 @@ class Requests(StoreKeyTest):
         self.ok(self.s3.complete("/safe/encrypted", encrypted, [early, late]))
         self.assert_object("/safe/encrypted", early + late, AES256)
 
+    def test_sync_does_not_take_an_older_file_for_a_multipart_object_of_its_size(self):
+        self.start_encrypting()
+        self.put_in_parts("/safe/file", [b"stored"])
+        folder = new_directory(self)
+        (folder / "file").write_bytes(b"differ")
+        os.utime(folder / "file", (1, 1))
+
+        self.assertIn("/safe/file", self.site.larder("sync", folder, "safe/"))
+
+        self.assert_object("/safe/file", b"differ", AES256)
+        self.assertNotIn("/safe/file", self.site.larder("sync", folder, "safe/"))
+
     def test_the_default_accepts_parts_that_restore_ciphertext(self):
         """rclone restores a large object from a mirror in this way. Its upload has no encryption key."""
         self.start_site(options=["--secrets-dir", "system", "--client-keys"])

@@ -312,6 +312,10 @@ static enum batch_result compare(const struct put *put, struct batch_job *job,
         return batch_fail(job, "compare", status_text(ST_NEEDS_KEY));
     if (found == OBJECT_ABSENT || stored.size != (uint64_t)upload->length)
         return BATCH_DONE;
+
+    /* An encrypted multipart object never gets an MD5, unless it is uploaded again in one piece. */
+    if (!stored.md5[0] && object_has_store_key(&stored))
+        return BATCH_DONE;
     if (!stored.md5[0])
         return upload->modified_ms < stored.time_ms ? BATCH_SAME : BATCH_DONE;
     return compare_md5(put, upload, stored.md5);
