@@ -28,7 +28,8 @@ class Disk:
         self.mount()
 
     def mount(self):
-        run("mount", "-o", "loop", self.image, self.path)
+        # XFS would refuse the copy of an image that is still mounted somewhere; see mount_copy().
+        run("mount", "-o", "loop,nouuid" if self.kind == "xfs" else "loop", self.image, self.path)
 
     def is_mounted(self):
         # os.path.ismount() is of no use: a disk without power answers EIO.
@@ -53,6 +54,13 @@ class Disk:
                 return False
             return True
         poll("%s is there again" % self.path, 20, works, 0.05)
+
+    def mount_copy(self):
+        """Works like mount_again(), even if another test's mount namespace keeps the original image."""
+        self.unmount()
+        run("cp", self.image, self.image + ".copy")
+        os.replace(self.image + ".copy", self.image)
+        self.mount()
 
     def cut(self):
         """From now on nothing reaches the disk, not even what was on its way."""

@@ -18,15 +18,6 @@ from store_secrets import VARIABLES, in_force, private_files, write_secret
 from supervised import ServerTest, objects
 
 
-def cut_power(disk):
-    """Continues with a copy of the image, because another test's mount namespace may hold the original."""
-    disk.cut()
-    disk.unmount()
-    run_command("cp", disk.image, disk.image + ".copy")
-    os.replace(disk.image + ".copy", disk.image)
-    disk.mount()
-
-
 class MovingSecrets(ServerTest):
     def setUp(self):
         means.need_strace()
@@ -71,7 +62,8 @@ class MovingSecrets(ServerTest):
                 is_killed = self.run_setup_until(options, sync)
                 if cuts_power:
                     for disk in self.disks.disks.values():
-                        cut_power(disk)
+                        disk.cut()
+                        disk.mount_copy()
 
                 self.store.run(*options, "--setup-only")
                 yield in_force(self.first_disk)
