@@ -13,6 +13,7 @@ another host. cluster/s3_api/test_sdk_requests.py replays their requests in the 
 """
 import os
 import pathlib
+import re
 import shutil
 import tempfile
 from urllib.parse import quote
@@ -23,6 +24,8 @@ from command_runner import run_command
 from namespaces import NetworkTest, ip
 from s3 import texts
 from s3_stores import ROOT, credentials
+from store_keys import AES256, bytes_below
+from supervised import Endpoint
 from waiting import wait_for
 
 PROGRAMS = pathlib.Path(__file__).resolve().with_name("sdks")
@@ -67,12 +70,12 @@ class SdkCases:
         except AssertionError as failure:
             raise AssertionError(f"{failure}\n{(self.sdk / 'versions').read_text()}") from None
 
-    def run_program_and_check_objects(self, machine):
+    def run_program_and_check_objects(self, machine, account=ROOT):
         (self.home / "small").write_bytes(SMALL)
         (self.home / "large").write_bytes(LARGE)
 
         # ROOT is the administrator's access key and secret key.
-        self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT)
+        self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *account)
 
         # The bucket has exactly the expected objects, and the native API returns them intact.
         s3 = machine.s3()
@@ -135,6 +138,55 @@ class SdkCases:
             self.assert_multipart_etag(response, key)
 
 
+class StoreKeyCases(SdkCases):
+    """The further tests of encryption with the store's key (SSE-S3).
+
+    With the further argument AES256, the program only uploads and downloads "small" and "large", and asks the
+    store to encrypt them.
+    """
+
+    def start_encrypting_store(self):
+        """Starts a store as `larder init` would. Returns it, and an access key for only "bucket"."""
+        machine = self.machine()
+        (machine / "password").write_text("the-password-of-the-owner")
+        machine.start("data", "--tls", "--secrets-dir", "system", "--root-user", "owner",
+                      "--root-password-file", "password")
+        self.trust(machine.settings["tls-ca"])
+
+        machine.run_larder("bucket", "bucket", "--create")
+        added = machine.run_larder("key", "add", "app", "--bucket", "bucket").stdout
+        return machine, ("app", re.search(r"Secret key: +(\S+)", added)[1])
+
+    def assert_no_plain_text(self, machine):
+        stored = bytes_below(machine / "data")
+        for data in SMALL, LARGE:
+            self.assertFalse(data[:50] in stored, "a disk has plain text")
+
+    def test_the_sdk_works_in_a_bucket_with_default_encryption(self):
+        machine, account = self.start_encrypting_store()
+        machine.run_larder("bucket", "bucket", "--encrypt")
+
+        self.run_program_and_check_objects(machine, account)
+
+        self.assert_no_plain_text(machine)
+
+    def test_uploads_that_ask_for_encryption_get_the_stores_key(self):
+        machine, account = self.start_encrypting_store()
+        files = {"small": SMALL, "large": LARGE[:17 * MIB]}
+        for name, data in files.items():
+            (self.home / name).write_bytes(data)
+
+        self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *account, "AES256")
+
+        s3 = Endpoint(machine.settings["s3"], account)
+        for name, data in files.items():
+            response = self.expect(s3.get("/bucket/" + name), 200)
+            self.assertTrue(response.body == data, name + " differs")
+            self.assertLessEqual(AES256.items(), response.headers.items())
+        self.assert_multipart_etag(s3.head("/bucket/large"), "large")
+        self.assert_no_plain_text(machine)
+
+
 class Java(SdkCases, NetworkTest):
     LANGUAGE = "java"
     TOOLCHAIN = "a JDK 25 or later and Maven"
@@ -162,7 +214,7 @@ class Java(SdkCases, NetworkTest):
         self.run_program_and_check_objects(machine)
 
 
-class Go(SdkCases, NetworkTest):
+class Go(StoreKeyCases, NetworkTest):
     LANGUAGE = "go"
     TOOLCHAIN = "Go 1.27 or later"
 
@@ -177,7 +229,7 @@ class Go(SdkCases, NetworkTest):
         self.env |= {"AWS_CA_BUNDLE": ca, "SSL_CERT_FILE": ca}
 
 
-class JavaScript(SdkCases, NetworkTest):
+class JavaScript(StoreKeyCases, NetworkTest):
     LANGUAGE = "javascript"
     TOOLCHAIN = "Node.js 26 or later and npm"
 
@@ -189,7 +241,7 @@ class JavaScript(SdkCases, NetworkTest):
         self.env["NODE_EXTRA_CA_CERTS"] = ca
 
 
-class Python(SdkCases, NetworkTest):
+class Python(StoreKeyCases, NetworkTest):
     LANGUAGE = "python"
     TOOLCHAIN = "Python with its module venv"
     EXTRA_OBJECTS = {"large-copy": LARGE}

@@ -140,12 +140,25 @@ func keyedTransfers(client *s3.Client, key, md5 *string) {
 	expect("the download", must(os.ReadFile(file.Name())), must(os.ReadFile("large")))
 }
 
+func encryptedTransfers(client *s3.Client) {
+	manager := transfermanager.New(client)
+	for _, key := range []string{"small", "large"} {
+		must(manager.UploadObject(ctx, &transfermanager.UploadObjectInput{Bucket: bucket, Key: &key,
+			Body: must(os.Open(key)), ServerSideEncryption: "AES256"}))
+		expect("the download of "+key, read(client, key, nil), must(os.ReadFile(key)))
+	}
+}
+
 func main() {
 	endpoint, region, accessKey, secretKey := os.Args[1], os.Args[2], os.Args[3], os.Args[4]
 	client := s3.NewFromConfig(must(config.LoadDefaultConfig(ctx,
 		config.WithBaseEndpoint(endpoint), config.WithRegion(region),
 		config.WithCredentialsProvider(credentials.NewStaticCredentialsProvider(accessKey, secretKey, "")))))
-	if len(os.Args) > 5 {
+	if len(os.Args) == 6 {
+		encryptedTransfers(client)
+		return
+	}
+	if len(os.Args) > 6 {
 		keyedTransfers(client, &os.Args[5], &os.Args[6])
 		return
 	}

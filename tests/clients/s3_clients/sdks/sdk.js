@@ -80,8 +80,20 @@ async function keyedTransfers(s3, SSECustomerKey) {
   expectBytes("the download", await response.Body.transformToByteArray(), Body);
 }
 
+async function encryptedTransfers(s3) {
+  for (const Key of ["small", "large"]) {
+    const params = { Bucket, Key, Body: fs.createReadStream(Key), ServerSideEncryption: "AES256" };
+    await new Upload({ client: s3, params }).done();
+    expectBytes(`the download of ${Key}`, await read(s3, Key), fs.readFileSync(Key));
+  }
+}
+
 async function main(endpoint, region, accessKeyId, secretAccessKey, encryptionKey) {
   const s3 = new S3({ endpoint, region, credentials: { accessKeyId, secretAccessKey } });
+  if (encryptionKey === "AES256") {
+    await encryptedTransfers(s3);
+    return;
+  }
   if (encryptionKey) {
     await keyedTransfers(s3, encryptionKey);
     return;

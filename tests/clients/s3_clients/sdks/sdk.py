@@ -95,9 +95,19 @@ def keyed_transfers(s3, key, key_md5):
     raise AssertionError("the condition was ignored")
 
 
+def encrypted_transfers(s3):
+    for key in "small", "large":
+        s3.upload_file(key, BUCKET, key, {"ServerSideEncryption": "AES256"})
+        s3.download_file(BUCKET, key, "downloaded")
+        assert filecmp.cmp("downloaded", key, shallow=False), key
+
+
 def main(endpoint, region, access_key, secret_key, *encryption):
     s3 = boto3.client("s3", endpoint_url=endpoint, region_name=region, aws_access_key_id=access_key,
                       aws_secret_access_key=secret_key)
+    if encryption == ("AES256",):
+        encrypted_transfers(s3)
+        return
     if encryption:
         keyed_transfers(s3, *encryption)
         return
