@@ -38,14 +38,29 @@ bool s3_sees_ciphertext(const struct s3 *s3, const char *key, size_t len)
            account_may(s3->signer.account, RIGHT_CIPHERTEXT, key, len);
 }
 
+static bool decrypt_header_is(const struct s3 *s3, const char *word)
+{
+    const char *value = s3_header(s3, HEADER_DECRYPT);
+    return value && !strcmp(value, word);
+}
+
 /* A copy's access key may serve a mirror of rclone too, but only `larder offsite` names versions.
  */
 bool s3_gets_ciphertext(const struct s3 *s3, const struct meta *meta)
 {
     if (!meta_is_encrypted(meta) || !s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len))
         return false;
-    return !meta_has_store_key(meta) || account_is_restore_key(s3->signer.account) ||
+    if (!meta_has_store_key(meta))
+        return true;
+    if (decrypt_header_is(s3, "yes"))
+        return false;
+    return account_is_restore_key(s3->signer.account) ||
            (account_is_offsite_key(s3->signer.account) && s3_has_parameter(s3, "versionId"));
+}
+
+bool s3_declines_decryption(const struct s3 *s3, const struct meta *meta)
+{
+    return meta_has_store_key(meta) && s3->head->method != HTTP_HEAD && decrypt_header_is(s3, "no");
 }
 
 const char *ciphertext_why_withheld(const struct s3 *s3, const struct meta *meta)
@@ -89,6 +104,11 @@ bool ciphertext_is_label(const char *name, const char *value)
 bool ciphertext_is_sent(const struct s3 *s3)
 {
     return s3_header(s3, LABEL) && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
+}
+
+bool ciphertext_is_continued(const struct s3 *s3, const struct meta *upload)
+{
+    return find(upload->headers, LABEL) && s3_sees_ciphertext(s3, s3->key.bytes, s3->key.len);
 }
 
 static struct restore refusal(enum s3_error error, const char *why)
@@ -145,8 +165,8 @@ struct restore ciphertext_restore(const struct s3 *s3, struct buf *lines, const 
                        "access key without the permission 'ciphertext'");
 
     if (label.has_store_key && !key_ring_find(key_ring_of_process(), label.key_id))
-        return refusal(S3_InvalidRequest, "this store lacks its key. Restore it with the root "
-                                          "password of the store that has encrypted it");
+        return refusal(S3_XLarderKeyMissing, "this store lacks its key. Restore it with the root "
+                                             "password of the store that has encrypted it");
 
     enum status st = label.has_store_key ? ST_OK : s3_may_encrypt(s3, why);
     if (st == ST_DENIED)
