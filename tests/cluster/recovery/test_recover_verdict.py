@@ -38,13 +38,18 @@ class Secrets(ServerTest):
         finished = store.run_larder("recover", store / "home", exit_status=KEEP_THE_DISK)
         self.assertRegex(finished.stdout, r"not objects, such as\s.*/secrets/")
 
+        # Without its owner file, the old volume cannot show that the key was deleted, so it can return.
+        # That unknown object does not keep the verdict from naming the secrets.
+        store.run_larder("rm", "/key")
+        (store / "home/.larder/owner").unlink()
+        store.settle()
+        finished = store.run_larder("recover", store / "home", exit_status=KEEP_THE_DISK)
+        self.assertIn("listed as 'unknown'", finished.stdout)
+        self.assertRegex(finished.stdout, r"not objects, such as\s.*/secrets/")
+
         # With the old volume in a directory of its own, only that directory may be erased.
         for entry in [*(store / "home").glob("??"), store / "home/.larder"]:
             os.renames(entry, store / "home/store/volume" / entry.name)
-        store.run_larder("rm", "/key")
-        # Without its owner file, the old volume cannot show that the key was deleted, so it can return.
-        (store / "home/store/volume/.larder/owner").unlink()
-        store.settle()
         report = store.run_larder("recover", "--unknown", "key", store / "home").stdout
         named = re.search(r"You may erase (.*)\. The store", report)[1]
         self.assertEqual(named, str(store / "home/store/volume"))

@@ -317,6 +317,20 @@ static void add_unknown_advice(struct buf *out, uint64_t unknown, const struct r
             "If the store has a later object with the same key, first rename it with 'larder mv'.");
 }
 
+/* Names both unknown objects and other files, because a user who needs none of the objects may
+ * erase the disks without asking again. */
+static void add_unexplained_files(struct buf *out, uint64_t unknown, const struct recover *recover)
+{
+    if (unknown)
+        add_unknown_advice(out, unknown, recover);
+    if (recover->stray.len)
+        buf_addf(out,
+                 "%s has files that are not objects, such as\n%s. larder cannot tell whether they "
+                 "are needed.\nMove them away, or give only the volume's directory, and run this "
+                 "command again.",
+                 unknown ? "\nIt also" : "it", buf_text(&recover->stray));
+}
+
 /* Appends why the old disks must be kept, or nothing if they may be erased. */
 static void add_objection(struct buf *out, const struct verify_result *result,
                           const struct recover *recover)
@@ -345,14 +359,8 @@ static void add_objection(struct buf *out, const struct verify_result *result,
                       "using that directory.");
     else if (recovery->old.doubt)
         buf_adds(out, recovery->old.doubt);
-    else if (result->unknown)
-        add_unknown_advice(out, result->unknown, recover);
-    else if (recover->stray.len)
-        buf_addf(out,
-                 "it has files that are not objects, such as\n%s. larder cannot tell whether they "
-                 "are needed.\nMove them away, or give only the volume's directory, and run this "
-                 "command again.",
-                 buf_text(&recover->stray));
+    else
+        add_unexplained_files(out, result->unknown, recover);
 }
 
 static int give_verdict(const struct recover *recover, const struct verify_result *result)
