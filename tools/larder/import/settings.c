@@ -129,7 +129,8 @@ static void report_translation(struct import_job *job, struct policy_translation
     job->import->counts[COUNT_ERRORS]++;
     output_error(
         "could not copy the whole policy of /%s/: it depends on aws:SourceIp, and behind a proxy "
-        "larder may see the proxy's address for every client. Name any proxy in larder's "
+        "larder may see the proxy's address for every client. Behind a proxy that only forwards "
+        "TCP connections, such a policy cannot work. Otherwise, name any HTTP proxy in larder's "
         "--trusted-proxy, and then run 'larder import --bucket-policies-only --replace-settings "
         "--trust-source-ip %s %s'. Give --trust-source-ip to any later import too",
         job->bucket, job->source.endpoint.url, job->bucket);

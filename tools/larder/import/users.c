@@ -987,8 +987,10 @@ bool import_users_check(struct client *client, const struct users_options *optio
 
     if (run.tests_addresses && !options->trusts_source_ip) {
         output_error("nothing was imported, because a user's policy depends on aws:SourceIp, and "
-                     "behind a proxy larder may see the proxy's address for every client. Name any "
-                     "proxy in larder's --trusted-proxy, and then add --trust-source-ip");
+                     "behind a proxy larder may see the proxy's address for every client. Behind "
+                     "a proxy that only forwards TCP connections, such a policy cannot work, so "
+                     "remove it from the export. Otherwise, name any HTTP proxy in larder's "
+                     "--trusted-proxy, and then add --trust-source-ip");
         ok = false;
     }
 
