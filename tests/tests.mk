@@ -1,7 +1,7 @@
 # The rules that build and run the tests. The Makefile includes this file.
 
 .PHONY: check test tests soak unit unit-build unit-threads unit-threads-build model programs cluster \
-	earlier-releases faults lists first-tier asan ubsan tsan coverage bench
+	previous-release earlier-releases faults lists first-tier asan ubsan tsan coverage bench
 
 # A test's name begins with the part that it tests: common_key.c, master_put.c, volume_store.c, tool_….c
 # The slowest ones come first, so that none of them runs alone at the end.
@@ -69,11 +69,13 @@ programs: all $(MKVDB) $(LOADER)
 cluster: all $(MKVDB)
 	@LARDER_BIN="$(abspath $(BIN))" CLUSTER_MKVDB="$(abspath $(MKVDB))" tools/run-cluster.sh $(RUN_OPTIONS) $(TESTS)
 
-# Builds a release that is refused, and the previous release. The tests would otherwise build them while other
-# tests run. Status 2 means a shallow clone.
-earlier-releases:
-	@for commit in 86706ca 3ec691d9; do \
-		tools/internal/build-commit.sh $$commit quick || [ $$? = 2 ] || exit; done
+# These build the previous release, and a release that is refused. The tests would otherwise build them while
+# other tests run. Status 2 means a shallow clone.
+build_release = tools/internal/build-commit.sh $(1) quick || [ $$? = 2 ]
+previous-release:
+	@$(call build_release,3ec691d9)
+earlier-releases: previous-release
+	@$(call build_release,86706ca)
 
 # The short form takes a few minutes; HOURS=2 makes it a soak of that length.
 # With SECURE=1, all stores use credentials, a cluster secret and TLS.

@@ -5,8 +5,8 @@
 # or a run under ThreadSanitizer counts as one test. A failed test is never retried.
 #
 # The first tier, which is the default, tests every feature with one release build. The second tier is what
-# CI adds to it: the style checks, the sanitizers and a fixed choice of the other tests. In the full suite, the
-# programs have AddressSanitizer and UBSan in them, except in the fault suite, the client tests and the
+# CI adds to it: the style checks, AddressSanitizer, UBSan and a fixed choice of the other tests. In the full
+# suite, the programs have those two sanitizers in them, except in the fault suite, the client tests and the
 # tests that cannot run with a sanitizer. ThreadSanitizer runs the tests with the most concurrency once more.
 set -u
 # This script begins in sh, so that a machine without bash also learns what it lacks.
@@ -17,9 +17,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.." || exit 1
 logs=build/logs
 mkdir -p "$logs" || exit 1
 quick_steps="quick-unit model quick-cluster quick-clients quick-faults"
-shared_steps="format includes scripts pages lists tidy unit tsan-unit"
-chosen_steps="ci-cluster ci-clients ci-faults ci-sanitized"
-full_steps="$shared_steps model fuzz faults clients cluster"
+shared_steps="format includes scripts pages lists unit"
+chosen_steps="ci-tidy ci-cluster ci-clients ci-faults ci-sanitized"
+full_steps="$shared_steps tidy tsan-unit model fuzz faults clients cluster"
 full_steps+=" cluster-installed tsan-cluster cluster-alone coded-s3 coded-faults"
 steps=" ${quick_steps/ model/} $chosen_steps $full_steps "
 usage="Usage: test.sh [--ci | --full] [--failed] [--repeat N] [--stall] [--part K/N] [STEP]...
@@ -207,7 +207,7 @@ finish()
 
 unset MAKELEVEL # After `make check`, each log would otherwise end with a line about the directory.
 # A newer compiler or library may add a warning, which must not keep a user from testing.
-if [[ ! ${CI:-} =~ ^(|0|[Ff]alse)$ ]] || wanted format tidy; then
+if [[ ! ${CI:-} =~ ^(|0|[Ff]alse)$ ]] || wanted format tidy ci-tidy; then
     export WERROR=${WERROR-1}
 fi
 jobs=-j$(nproc)
@@ -278,7 +278,9 @@ compute()
     wanted tsan-unit && step needed tsan-unit-build "${threads[@]}" unit-threads-build
     wanted fuzz && step needed fuzz-build make "$jobs" fuzz-build
     # The analyzer runs faster if malloc uses huge pages. `make soak` gives it ten times as many states.
-    step one tidy env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make tidy TIDY_NODES=22500
+    local analyze=(env GLIBC_TUNABLES=glibc.malloc.hugetlb=1 make TIDY_NODES=22500)
+    step one tidy "${analyze[@]}" tidy
+    step one ci-tidy "${analyze[@]}" tidy-recent
     step counted model make model
     step counted fuzz make fuzz FUZZ_SECONDS=fixed
     return 0
@@ -322,11 +324,13 @@ start step one pages make pages
 start step one lists make lists
 wait
 wanted cluster && step needed asan-build "${sanitized[@]}" programs
-wanted cluster ci-cluster clients ci-clients coded-s3 && step needed earlier-releases make -s earlier-releases
+wanted ci-cluster ci-clients && step needed previous-release make -s previous-release
+wanted cluster clients coded-s3 && step needed earlier-releases make -s earlier-releases
 start compute
 computing=$!
 suite counted cluster san-address,undefined cluster together --part "$part"
-CLUSTER_JOBS=${CLUSTER_JOBS:-$(parallel 7)} suite counted ci-cluster release cluster ci
+# A store of three machines needs a fifth of a core even while its test waits, so more jobs would be slower.
+CLUSTER_JOBS=${CLUSTER_JOBS:-$(parallel 4)} suite counted ci-cluster release cluster ci
 suite counted ci-clients release clients ci
 suite counted ci-faults release faults ci
 if ! wait "$computing"; then
