@@ -111,7 +111,7 @@ static void add_details(struct buf *out, const struct object_page *object)
     if (object->time_ms)
         html(out, "<dt>Stored<dd>$d", object->time_ms);
     if (*object->md5)
-        html(out, "<dt>MD5<dd>$t", object->md5);
+        html(out, "<dt>MD5<dd><code>$t</code>", object->md5);
     if (object->has_store_key || object->preview == PREVIEW_ENCRYPTED)
         html(out, "<dt>Encrypted<dd>with $t key",
              object->has_store_key ? "the store's" : "a client's");
