@@ -71,7 +71,7 @@ static const struct command commands[] = {
     {"restore", "replace a lost or corrupt index with a backup of the index", restore_run},
     {"rebuild", "replace a lost or corrupt index by scanning the disks", rebuild_run},
     {"recover", "bring lost objects back from an old disk", recover_run},
-    {"decrypt", "decrypt an object's files with the client's key, without a store", decrypt_run},
+    {"decrypt", "decrypt an object's files without a store", decrypt_run},
     {"confirm-clock", "tell a master that its clock is right", confirm_clock_run},
     {"reload", "make a local server reload its credentials and certificates", reload_run},
     {"bench", "measure the performance of a store", bench_run},

@@ -181,8 +181,8 @@ static const struct setting_spec rows[] = {
      "same",
      .variable = "LARDER_ENCRYPTED_DISKS", .to = TO_VOLUMES, .omitted = "false"},
     {"allow-unencrypted", OPTION_SWITCH, NULL,
-     HELP("store uploads that ask for AES256 as plain text, instead of refusing them, if a disk is "
-          "not declared as encrypted; LARDER_ALLOW_UNENCRYPTED=on does the same",
+     HELP("store uploads that ask for AES256 as plain text, instead of refusing them, if the store "
+          "cannot encrypt them; LARDER_ALLOW_UNENCRYPTED=on does the same",
           "off"),
      .variable = "LARDER_ALLOW_UNENCRYPTED", .to = TO_MASTER, .memory = BY_CLUSTER,
      .effect = "Uploads that ask for AES256 will fail unless all disks are declared as encrypted."},
