@@ -188,6 +188,19 @@ class Requests(StoreKeyTest):
         self.assert_object("/safe/file", b"differ", AES256)
         self.assertNotIn("/safe/file", self.site.larder("sync", folder, "safe/"))
 
+    def test_sync_keeps_an_object_encrypted_in_a_bucket_without_a_default(self):
+        self.start_encrypting()
+        self.ok(self.s3.put("/mixed"))
+        self.put("/mixed/secret", 10, AES256)
+        folder = new_directory(self)
+        for name in "secret", "plain":
+            (folder / name).write_bytes(b"changed")
+
+        self.site.larder("sync", folder, "mixed/")
+
+        self.assert_object("/mixed/secret", b"changed", AES256)
+        self.assertNotIn("x-amz-server-side-encryption", self.ok(self.s3.get("/mixed/plain")).headers)
+
     def test_the_default_accepts_parts_that_restore_ciphertext(self):
         """rclone restores a large object from a mirror in this way. Its upload has no encryption key."""
         self.start_site(options=["--secrets-dir", "system", "--client-keys"])

@@ -11,6 +11,7 @@
 #include "common/base/buf.h"
 #include "common/format/objects/key.h"
 #include "common/http/client/http_client.h"
+#include "common/protocol/encryption_header.h"
 #include "common/protocol/headers.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -139,7 +140,7 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
                         const char *type, struct progress_share *share)
 {
     char md5[64];
-    const char *headers[5] = {NULL};
+    const char *headers[6] = {NULL};
     size_t count = 0;
     SCOPED_BUF type_header = {};
 
@@ -152,6 +153,8 @@ enum status upload_send(struct upload *upload, struct client *client, const stru
     }
     if (upload->length == 0)
         headers[count++] = HEADER_EMPTY ": 1";
+    if (upload->is_encrypted)
+        headers[count++] = ENCRYPTION_HEADER ": " ENCRYPTION_ALGORITHM;
     if (upload->only_creates)
         headers[count] = "If-None-Match: *";
 

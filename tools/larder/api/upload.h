@@ -20,6 +20,7 @@ struct upload {
     int64_t length;    /* The size in bytes, or -1 for a stream. */
     bool is_regular;   /* Even a regular file is a stream if its size is wrong, as in /proc. */
     bool only_creates; /* Whether an existing object must not be replaced. */
+    bool is_encrypted; /* Whether the store must encrypt the object with its key. */
     uint64_t modified_ms;
     char md5[MD5_HEX + 1];        /* The value for Content-MD5, or "" to send none. */
     bool failed;                  /* Whether an error about the input has been printed. */

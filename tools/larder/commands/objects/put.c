@@ -292,8 +292,8 @@ static enum batch_result compare_md5(const struct put *put, struct upload *uploa
 }
 
 /* Compares a file with its object. Returns BATCH_SAME if they match, and BATCH_DONE if the file has
- * to be stored. If the index has no MD5, a file of the same size matches if it is older than the
- * object. */
+ * to be stored, in which case an encrypted object stays encrypted. If the index has no MD5 of a
+ * plain object, a file of the same size matches if it is older than the object. */
 static enum batch_result compare(const struct put *put, struct batch_job *job,
                                  struct upload *upload)
 {
@@ -310,11 +310,12 @@ static enum batch_result compare(const struct put *put, struct batch_job *job,
     /* Even an unchanged file would seem to differ, and replace the object with plain text. */
     if (found == OBJECT_FOUND && stored.encrypted_size)
         return batch_fail(job, "compare", status_text(ST_NEEDS_KEY));
+    upload->is_encrypted = found == OBJECT_FOUND && object_has_store_key(&stored);
     if (found == OBJECT_ABSENT || stored.size != (uint64_t)upload->length)
         return BATCH_DONE;
 
     /* An encrypted multipart object never gets an MD5, unless it is uploaded again in one piece. */
-    if (!stored.md5[0] && object_has_store_key(&stored))
+    if (!stored.md5[0] && upload->is_encrypted)
         return BATCH_DONE;
     if (!stored.md5[0])
         return upload->modified_ms < stored.time_ms ? BATCH_SAME : BATCH_DONE;
