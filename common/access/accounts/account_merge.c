@@ -45,7 +45,7 @@ struct merge {
     /* The mirror was written from a table that has been lost, and knows names that this one never
      * had. A table that has removed or revoked anything is not taken for such a new one. */
     bool is_of_lost_table;
-    bool has_revoked_root; /* The mirror's root key is ignored, so the stored one stays. */
+    bool has_revoked_root; /* The file's root key is ignored, so the stored one stays. */
     size_t accounts;       /* The number of accounts in the file so far. */
     enum status error;     /* A line could not be merged, so the table must not be used. */
 };
@@ -168,6 +168,8 @@ static void update_guessed_digest(struct account_table *table, const char *name,
 static void import_absence(const struct merge *merge, struct account_entry *entry)
 {
     if (merge->source != SOURCE_IMPORT || !entry->was_listed)
+        return;
+    if (merge->has_revoked_root && account_marks_resemble_root(entry->line))
         return;
     if (must_stay(merge->table, entry->name)) {
         refuse(merge, entry->name);
@@ -452,7 +454,10 @@ static bool admit_root(struct merge *merge, const char *name, const struct accou
         return true;
 
     merge->has_revoked_root = true;
-    refuse(merge, name);
+    if (merge->source == SOURCE_MIRROR)
+        refuse_unless_outdated(merge, name);
+    else
+        refuse(merge, name);
     return false;
 }
 

@@ -504,6 +504,9 @@ TEST(no_edit_shortens_a_root_password_that_protects_the_key)
          .file = A "new 5 admin #root-user\n", .result = A STRONG, .refused = "'new'"},
         {"another long password", OF_STRONG, .needs_strong_root = true,
          .file = A ROOT("sixteen-others--"), .result = A ROOT("sixteen-others--")},
+        {"an outdated mirror with a former password", .table = TABLE_A AT(100) STRONG,
+         .revision = 90, .base = A ROOT("5"), .needs_strong_root = true, .file = A ROOT("5"),
+         .result = A STRONG},
         {"a store without a key", OF_STRONG, .file = A ROOT("5"), .result = A ROOT("5")},
     };
 
@@ -594,6 +597,9 @@ TEST(an_imported_file_applies_its_changes_unless_they_are_unsafe)
          .file = A MISLEADING("7"), .result = A LIMITED("7"), .refused = "'b'"},
         {"an unchanged misleading line", .table = TABLE_A IMPORTED READER("2"),
          .file = A MISLEADING("2"), .result = A READER("2")},
+        {"a short root password under another name", .table = TABLE_A IMPORTED STRONG,
+         .needs_strong_root = true, .file = A "new 5 admin #root-user\n", .result = A STRONG,
+         .refused = "'new'"},
         {"other policies", .table = TABLE_A IMPORTED POLICY("team") IMPORTED POLICY("readwrite"),
          .file = A, .result = A},
     };

@@ -202,7 +202,8 @@ static void report_refusal(const struct mirror *mirror, const char *names, const
             "the store has refused %.*s in %s. If it has revoked those secret keys, give "
             "those lines new ones, or delete them. It also refuses a line that lacks the "
             "groups= of a stored member, a new or changed line that has '#+iam' with prefixes or "
-            "without policies, or the removal of a policy that is still needed",
+            "without policies, the removal of a policy that is still needed, or a root password "
+            "that is too short to protect encrypted objects",
             len, names, mirror->path);
 }
 
