@@ -145,7 +145,8 @@ int offsite_run(int argc, char **argv)
         {"overwrite", 0, OPTION_FLAG, &o.overwrite, 0, 0, NULL, NULL,
          "also restore the objects that the store has, even if they are newer there"},
         {"salvage", 0, OPTION_FLAG, &o.salvage, 0, 0, NULL, NULL,
-         "also restore the files that are corrupt in the copy"},
+         "also restore the files that are corrupt in the copy, and give up objects whose files or "
+         "encryption key are missing"},
         {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
          "only say what the restore would do"},
         {"yes", 'y', OPTION_FLAG, &o.yes, 0, 0, NULL, NULL,

@@ -78,7 +78,8 @@ static void end_bucket(struct execution *execution, struct restored_bucket *buck
         output_error("/%s/ stays closed to clients, because the versions, locks or ACLs of its "
                      "encrypted objects could not be added later. Repeat the command with "
                      "--root-password-file. To open the bucket without those objects, repeat it "
-                     "with --salvage",
+                     "with --salvage, which also skips missing files, and restores corrupt files "
+                     "as they are",
                      bucket->name);
         return;
     }
