@@ -195,8 +195,8 @@ class Credentials(CopyTest):
         service.wait("the site's store accepts the job's request", site_has_told_its_id)
 
         # The same process goes on with the other store's CA and access key.
-        self.store.run_larder("key", "add", access_key, "--update", "--status", "enabled")
         self.store.run_larder("put", "/photos/new", "-", data=b"new")
+        self.store.run_larder("key", "add", access_key, "--update", "--status", "enabled")
         service.wait("the copy continues", lambda: "The copy is complete" in service.log())
         service.stop()
 
