@@ -291,6 +291,8 @@ const char *accounts_read_stored(const struct master *master, struct stored_acco
     if (document)
         why = decrypt_table(document, stored);
     stored->number = settings->number;
+    stored->table.needs_strong_root = stored_key_ring_exists(master) &&
+                                      root_password_judge(&stored->table) == BACKUP_KEYS_ENCRYPTED;
 
     if (!bucket_settings_trusted(master))
         return RESTORED;

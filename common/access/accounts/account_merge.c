@@ -21,6 +21,7 @@
 #include "common/access/accounts/revision_line.h"
 #include "common/access/web_session.h"
 #include "common/base/text.h"
+#include "common/protocol/store_backup.h"
 
 enum { REFUSED_MAX = 200 }; /* The length after which no more names are listed. */
 
@@ -442,6 +443,19 @@ static void normalize_stored(struct account_table *table, const char *name, cons
         account_table_import(table, name, line.data);
 }
 
+/* Refuses a root password that is too short for this table, which then keeps its own. Returns
+ * whether the line can be merged as usual. */
+static bool admit_root(struct merge *merge, const char *name, const struct account_text *account)
+{
+    if (!merge->table->needs_strong_root ||
+        store_backup_judge_password(buf_text(&account->secret)) == BACKUP_KEYS_ENCRYPTED)
+        return true;
+
+    merge->has_revoked_root = true;
+    refuse(merge, name);
+    return false;
+}
+
 /* Handles one account of the file, and marks its entry as `in_file`. */
 static void merge_account(void *arg, const struct account_line *given)
 {
@@ -460,6 +474,8 @@ static void merge_account(void *arg, const struct account_line *given)
     normalize_stored(table, name, buf_text(&line));
 
     bool is_admitted = has_space_for(table, name, line.data);
+    if (is_admitted && (was_root_key || account_line_is_root(line.data)))
+        is_admitted = admit_root(merge, name, &account);
     if (is_admitted && given->is_misleading)
         is_admitted = admit_misleading(merge, name, line.data);
     if (is_admitted)

@@ -358,6 +358,7 @@ struct merge_row {
     const char *revoked; /* The table has revoked this line's secret key in revision 100. */
     bool is_doubtful;
     bool is_full;
+    bool needs_strong_root;
 
     const char *file;
     uint64_t revision; /* That of the file's revision line, or 0 if it has none. */
@@ -398,6 +399,7 @@ static void check_merge(const struct merge_row *row, enum account_source source)
                  account_line_digest(row->revoked, ACCOUNT_SECRET));
     ck_row(account_table_parse(&store, stored_form.data));
     store.is_doubtful = row->is_doubtful;
+    store.needs_strong_root = row->needs_strong_root;
     if (row->is_full)
         store.size_limit = 1000; /* Any limit marks the table as full. */
     write_file(row->file);
@@ -485,6 +487,26 @@ TEST(an_edit_of_a_mirror_applies_unless_it_is_outdated_or_unsafe)
     };
 
     let_sessions_use_readonly_writeonly_and_team();
+    FOR_EACH (row, rows)
+        check_merge(row, SOURCE_MIRROR);
+}
+
+TEST(no_edit_shortens_a_root_password_that_protects_the_key)
+{
+#define STRONG    ROOT("sixteen-letters-")
+#define OF_STRONG .table = TABLE_A AT(100) STRONG, .revision = 100, .base = A STRONG
+    static const struct merge_row rows[] = {
+        {"a short password", OF_STRONG, .needs_strong_root = true,
+         .file = A C ROOT("fifteen-letters"), .result = A STRONG C, .refused = "'root'"},
+        {"a short password without the mark", OF_STRONG, .needs_strong_root = true,
+         .file = A "root 5 admin\n", .result = A STRONG, .refused = "'root'"},
+        {"a short password under another name", OF_STRONG, .needs_strong_root = true,
+         .file = A "new 5 admin #root-user\n", .result = A STRONG, .refused = "'new'"},
+        {"another long password", OF_STRONG, .needs_strong_root = true,
+         .file = A ROOT("sixteen-others--"), .result = A ROOT("sixteen-others--")},
+        {"a store without a key", OF_STRONG, .file = A ROOT("5"), .result = A ROOT("5")},
+    };
+
     FOR_EACH (row, rows)
         check_merge(row, SOURCE_MIRROR);
 }

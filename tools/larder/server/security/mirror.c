@@ -192,7 +192,8 @@ static void report_refusal(const struct mirror *mirror, const char *names, const
         output_error(
             "%s differed from the store's access keys in %.*s. The store has kept its "
             "own, because the file stems from another state of the store, conflicts "
-            "with a change there, removes a policy that is still needed, or has '#+iam' with "
+            "with a change there, removes a policy that is still needed, shortens the root "
+            "password that protects encrypted objects, or has '#+iam' with "
             "prefixes or without policies. Compare the file with its former content in %s, repeat "
             "the changes that you need with 'larder key', and delete that copy",
             mirror->path, len, names, copy->data);
