@@ -169,8 +169,6 @@ static void import_absence(const struct merge *merge, struct account_entry *entr
 {
     if (merge->source != SOURCE_IMPORT || !entry->was_listed)
         return;
-    if (merge->has_revoked_root && account_marks_resemble_root(entry->line))
-        return;
     if (must_stay(merge->table, entry->name)) {
         refuse(merge, entry->name);
         return;
@@ -264,9 +262,6 @@ static void mirror_line(const struct merge *merge, const char *name, const char 
  * since. */
 static void mirror_absence(const struct merge *merge, const struct account_entry *entry)
 {
-    if (merge->has_revoked_root && account_marks_resemble_root(entry->line))
-        return;
-
     bool is_edit = merge->rules == RULES_EDITS &&
                    revision_line_has(&merge->revision_line, entry->line, ACCOUNT_NAME);
     bool applies =
@@ -508,9 +503,14 @@ static void merge_absences(const struct merge *merge, bool of_overrides)
             policy_entry_has_builtin_name(entry->name) != of_overrides)
             continue;
 
-        if (!entry->in_file && merge->rules == RULES_IMPORT)
+        bool is_kept_root =
+            merge->has_revoked_root && entry->line && account_marks_resemble_root(entry->line);
+        if (entry->in_file || is_kept_root)
+            continue;
+
+        if (merge->rules == RULES_IMPORT)
             import_absence(merge, entry);
-        else if (!entry->in_file && entry->line && merge->revision_line.revision)
+        else if (entry->line && merge->revision_line.revision)
             mirror_absence(merge, entry);
     }
 }

@@ -46,8 +46,8 @@ struct account_table {
     bool changed;        /* The table differs from its stored form. */
     bool follows_mirror; /* The changes leave the table provisional. */
     bool is_doubtful;    /* The table may be outdated, so a mirror may know better. */
-    bool
-        needs_strong_root; /* The root password protects the store's key, so no file shortens it. */
+    /* The root password protects the store's key, so no file may shorten it. */
+    bool needs_strong_root;
     /* If this is not 0, the table is full. A file can then only shrink it, and the stored form
      * forgets removals until it has at most this size. */
     size_t size_limit;

@@ -600,6 +600,9 @@ TEST(an_imported_file_applies_its_changes_unless_they_are_unsafe)
         {"a short root password under another name", .table = TABLE_A IMPORTED STRONG,
          .needs_strong_root = true, .file = A "new 5 admin #root-user\n", .result = A STRONG,
          .refused = "'new'"},
+        {"a short root password, and a removed access key that the file drops",
+         .table = TABLE_A IMPORTED "b\n" IMPORTED STRONG, .needs_strong_root = true,
+         .file = A ROOT("5"), .result = A STRONG, .refused = "'root'"},
         {"other policies", .table = TABLE_A IMPORTED POLICY("team") IMPORTED POLICY("readwrite"),
          .file = A, .result = A},
     };
