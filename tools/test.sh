@@ -329,7 +329,7 @@ wanted cluster clients coded-s3 && step needed earlier-releases make -s earlier-
 start compute
 computing=$!
 suite counted cluster san-address,undefined cluster together --part "$part"
-# A store of three machines needs a fifth of a core even while its test waits, so more jobs would be slower.
+# A store of three machines needs a fifth of a core even while its test waits, so few run at a time.
 CLUSTER_JOBS=${CLUSTER_JOBS:-$(parallel 4)} suite counted ci-cluster release cluster ci
 suite counted ci-clients release clients ci
 suite counted ci-faults release faults ci
