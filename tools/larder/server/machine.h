@@ -36,12 +36,12 @@
 #include "common/base/options/options.h"
 #include "tools/larder/server/disks/membership.h"
 #include "tools/larder/server/joining/token.h"
+#include "tools/larder/server/memory_dir.h"
 #include "tools/larder/server/network/network.h"
 #include "tools/larder/server/network/peers.h"
 #include "tools/larder/server/options/minio_openid.h"
 #include "tools/larder/server/options/sso_options.h"
 #include "tools/larder/server/options/variables.h"
-#include "tools/larder/server/processes/socket_dir.h"
 #include "tools/larder/server/security/access_keys.h"
 #include "tools/larder/server/security/copy_keeper.h"
 #include "tools/larder/server/security/provisions.h"
@@ -165,7 +165,7 @@ struct machine {
     struct provisions provisions;
     char webhooks[FILE_PATH_SIZE]; /* The master's file of webhook targets, or "". */
     struct sso_options sso;
-    struct socket_dir sockets;
+    struct memory_dir sockets; /* Without it, the servers use TCP (common/http/http_local.h). */
 
     struct http_fetcher *fetcher; /* The client for requests to the master, or NULL. */
 };

@@ -11,6 +11,7 @@
 #include "tools/larder/server/supervisor.h"
 
 #include <assert.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -638,8 +639,11 @@ enum supervisor_end supervisor_run(struct machine *machine)
     supervisor.processes->home = directories_home(machine);
 
     /* The Unix sockets need a cluster secret (common/http/http_local.h). */
-    if (machine->paths.secret[0])
-        socket_dir_create(&machine->sockets);
+    if (machine->paths.secret[0] &&
+        !memory_dir_create(&machine->sockets, MEMORY_DIR_OF_SOCKETS, NULL))
+        output_error("cannot create a directory in /dev/shm: %s. The servers of this machine use "
+                     "TCP instead of Unix sockets, which takes more CPU time",
+                     strerror(errno));
 
     bool again = false;
     if (start_servers(&supervisor) && await_store(&supervisor))
@@ -649,7 +653,7 @@ enum supervisor_end supervisor_run(struct machine *machine)
     disk_watch_free(&supervisor.disk_watch);
     announcer_free(supervisor.failover.announcer);
     processes_stop(supervisor.processes);
-    socket_dir_remove(&machine->sockets);
+    memory_dir_remove(&machine->sockets);
 
     again = again || supervisor.processes->is_covered;
     if (supervisor.processes->is_covered)
