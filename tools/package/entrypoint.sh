@@ -160,7 +160,8 @@ accept_uploads_for_kms()
     [[ ${MINIO_KMS_SECRET_KEY-}${MINIO_KMS_SECRET_KEY_FILE-}${MINIO_KMS_KES_ENDPOINT-} ]] || return 0
     [[ ! ${LARDER_ALLOW_UNENCRYPTED-}${LARDER_ENCRYPTED_DISKS-} ]] || return 0
     export LARDER_ALLOW_UNENCRYPTED=on
-    say "warning: larder has no KMS, so uploads that ask for AES256 are stored as plain text. To refuse them," \
+    say "warning: larder has no KMS. It uses a key of its own if the store began with a root password of 16" \
+        "characters or more. Otherwise, uploads that ask for AES256 are stored as plain text. To refuse them," \
         "set LARDER_ALLOW_UNENCRYPTED=off; see larder-encryption(7)"
 }
 

@@ -21,6 +21,7 @@ from offsite_drill import VERSIONING, Host, configure, needs_rclone, new_directo
 from s3 import with_endpoint
 from s3_stores import S3Masters
 from shards import ShardsTest
+from store_secrets import ON_DISKS
 from supervised import Endpoint, ServerTest
 from waiting import wait_for
 
@@ -383,7 +384,7 @@ class Restore(ServerTest):
         old.copy_to(self.target)
         old.destroy()
 
-        new = Site(self, OLD_PASSWORD)
+        new = Site(self, OLD_PASSWORD, ON_DISKS)
         self.assertIn("cannot restore /sealed/", new.restore(self.target, "--yes", exit_status=1))
         self.expect(new.s3.get("/sealed"), 404)
         self.assert_reads_only_the_open_object(new, self.app)

@@ -19,6 +19,7 @@ from access import Secret, basic
 from console_user import User, text_of
 from harness import fetch
 from sessions import policy, statement
+from store_secrets import ON_DISKS
 from supervised import Endpoint, ServerTest
 
 SECRET = "the-secret-of-all"
@@ -88,7 +89,7 @@ class GainsTest(ServerTest):
         self.name = "ann"
         self.cases = 0
         self.store = self.local_machine(tls=True)
-        self.store.start("disk", *Secret().options, "--root-user", "root",
+        self.store.start("disk", ON_DISKS, *Secret().options, "--root-user", "root",
                          env=["LARDER_ROOT_PASSWORD=" + SECRET])
         self.root = self.store.s3()
 

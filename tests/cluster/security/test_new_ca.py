@@ -11,7 +11,7 @@ import shutil
 import signal
 
 from failover import FailoverTest
-from store_secrets import VARIABLES, in_force, private_files, write_secret
+from store_secrets import ON_DISKS, VARIABLES, in_force, private_files, write_secret
 from supervised import ServerTest, objects, wipe
 from timing import racing, real_timeouts
 from waiting import wait_for
@@ -26,7 +26,7 @@ def ca_key(machine):
 class OneMachine(ServerTest):
     def test_only_a_request_replaces_the_ca(self):
         store = self.local_machine()
-        store.start("a", "b", "--tls", env=VARIABLES)
+        store.start("a", "b", "--tls", ON_DISKS, env=VARIABLES)
         stored = self.fill(store, objects(2))
         old = ca_key(store)
 

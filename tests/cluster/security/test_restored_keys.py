@@ -5,6 +5,7 @@ from typing import NamedTuple
 from command_runner import run_command
 from harness import BIN
 from sessions import policy, statement
+from store_secrets import ON_DISKS
 from supervised import Endpoint, ServerTest
 from waiting import wait_for
 
@@ -46,7 +47,7 @@ USERS = {
 class RestoredKeys(ServerTest):
     def new_store(self, password):
         store = self.local_machine()
-        store.start("a", "--buckets", "photos",
+        store.start("a", ON_DISKS, "--buckets", "photos",
                     env=["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=" + password])
         for path in PATHS.values():
             self.expect(store.s3().request("PUT", path, b"value"), 200)

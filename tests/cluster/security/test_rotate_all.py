@@ -23,7 +23,7 @@ from s3 import endpoint_of
 from s3_stores import ROOT, Guarded, S3Masters
 from sessions import Session, policy, statement
 from shards import ShardsTest
-from store_secrets import write_secret
+from store_secrets import ON_DISKS, write_secret
 from supervised import LARDER, ServerTest
 from timing import racing
 from waiting import wait_for
@@ -79,7 +79,7 @@ class OneMachine(ServerTest):
                      ignoring=OSError, every=0.1)
 
         store = self.local_machine()
-        store.start("a", env=ROOT_KEY)
+        store.start("a", ON_DISKS, env=ROOT_KEY)
         file = store / "keys"
         mirror = store / "a/security/credentials"
         app = add_key(store, "app", "--policy", "readonly")
@@ -140,7 +140,7 @@ class OneMachine(ServerTest):
 
     def test_a_returning_disk_with_the_old_mirror_revives_no_secret_key(self):
         store = self.local_machine()
-        store.start("a", "b", "c", "--replicas", "2", env=ROOT_KEY)
+        store.start("a", "b", "c", ON_DISKS, "--replicas", "2", env=ROOT_KEY)
         old = [OLD_ROOT, add_key(store, "app")]
         store.stop()
 
@@ -177,7 +177,7 @@ class OneMachine(ServerTest):
 
     def test_objects_survive_the_loss_of_the_cluster_secret_and_the_mirror(self):
         store = self.local_machine()
-        store.start("a", env=ROOT_KEY)
+        store.start("a", ON_DISKS, env=ROOT_KEY)
         self.expect(store.request("PUT", "/photos/a", b"kept"), 201)
         store.stop()
         shutil.rmtree(store / "a/security")

@@ -13,7 +13,7 @@ import shutil
 from command_runner import ANY, run_command
 from fixtures import Fixture
 from harness import UNSHARE
-from store_secrets import ROOT, VARIABLES, in_force, private_files, write_secret
+from store_secrets import ON_DISKS, ROOT, VARIABLES, in_force, private_files, write_secret
 from supervised import LARDER, ServerTest, objects, snapshot, wipe
 from waiting import wait_for
 
@@ -28,6 +28,8 @@ class SecretsDir(ServerTest):
         `self.secrets_at_start`."""
         store = self.local_machine()
         store.program = program
+        if program == LARDER and not options:
+            options = [ON_DISKS]
         store.start("a", "b", "--tls", *options, env=VARIABLES + WEBHOOK)
         self.stored = self.fill(store, objects(2))
         store.stop()

@@ -19,6 +19,7 @@ from certificates import openssl
 from command_runner import ANY, run_command, run_larder
 from failover import FailoverTest, roster
 from harness import BIN, fetch
+from store_secrets import ON_DISKS
 from supervised import LARDER, ServerTest, objects
 from waiting import wait_for
 
@@ -249,7 +250,7 @@ class SafetyTest(ServerTest):
                 "-addext", f"subjectAltName=IP:{store.host}")
 
         # The store begins with the root user "former", and then switches to the operator's own files.
-        restart_with_config(store, "root-user = former\nroot-password-file = password\n", "a")
+        restart_with_config(store, "root-user = former\nroot-password-file = password\n", "a", ON_DISKS)
         stored = self.fill(store, objects(1))
         lines = "credentials = keys\nsecret = secret\ntls-cert = cert.pem\ntls-key = key.pem\n"
         output = restart_with_config(store, lines, "a")
@@ -287,7 +288,7 @@ class SafetyTest(ServerTest):
         write_private_file(store / "password", "password" * 8)
 
         # The store generates a cluster secret, which leaks. The operator replaces it, and deletes that line.
-        restart_with_config(store, "root-user = root\nroot-password-file = password\n", "a", "b")
+        restart_with_config(store, "root-user = root\nroot-password-file = password\n", "a", "b", ON_DISKS)
         shutil.copy(store / "a/security/secret", store / "leaked")
         restart_with_config(store, "secret = secret\n", "a", "b")
         restart_with_config(store, "", "a", "b")

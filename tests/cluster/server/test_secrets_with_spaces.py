@@ -18,6 +18,7 @@ from fixtures import Fixture
 from harness import curl, fetch
 from s3 import b64
 from sessions import assume_role
+from store_secrets import ON_DISKS
 from supervised import Endpoint, ServerTest
 from waiting import wait_for
 
@@ -78,7 +79,7 @@ class SecretsWithSpaces(ServerTest):
         wait_for(f"the mirror has {text}", lambda: text in self.mirror.read_text(), ignoring=OSError)
 
     def test_root_signs_in_only_with_the_real_secret_key(self):
-        self.store.start("a", env=root_variables(ROOT))
+        self.store.start("a", ON_DISKS, env=root_variables(ROOT))
         s3_url = self.store.settings["s3"]
 
         self.expect(Endpoint(s3_url, ROOT).get("/photos"), 200)
@@ -93,7 +94,7 @@ class SecretsWithSpaces(ServerTest):
         self.assertNotIn("sesame", self.store.logs())
 
     def test_an_ambiguous_secret_key_is_refused(self):
-        self.store.start("a", env=root_variables(ROOT))
+        self.store.start("a", ON_DISKS, env=root_variables(ROOT))
         secrets = {
             "a stored form": APP_WORD,
             "a leading space": " in front",
@@ -109,7 +110,7 @@ class SecretsWithSpaces(ServerTest):
 
     def test_the_variables_do_not_bring_back_a_revoked_secret_key(self):
         store = self.store
-        store.start("a", env=root_variables(ROOT))
+        store.start("a", ON_DISKS, env=root_variables(ROOT))
 
         # A restart recognizes the secret key as unchanged.
         store.stop()
@@ -143,7 +144,7 @@ class SecretsWithSpaces(ServerTest):
 
     def start_with_imported(self, *accounts):
         """Starts the store, and imports each secret key from a line with surrounding white space."""
-        self.store.start("a", env=root_variables(ROOT))
+        self.store.start("a", ON_DISKS, env=root_variables(ROOT))
         for account in accounts:
             self.import_secret(account.access_key, f" {account.secret_key}\n")
             self.assertEqual(self.status_for(account), 200)
@@ -198,7 +199,7 @@ class SecretsWithSpaces(ServerTest):
                     "-F", "file=@-", self.store.settings["s3"] + "/photos", data=b"x")
 
     def test_forms_presigned_urls_and_sts_accept_only_the_real_secret_key(self):
-        self.store.start("a", env=root_variables(ROOT))
+        self.store.start("a", ON_DISKS, env=root_variables(ROOT))
         root_in_console = User(self.console, *ROOT)
         added = root_in_console.post("/add-access-key", name="app", secret=APP.secret_key,
                                      permissions="read,write")

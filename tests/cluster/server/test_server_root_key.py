@@ -13,6 +13,7 @@ from access import basic
 from failover import FailoverTest
 from harness import fetch
 from s3 import texts
+from store_secrets import ON_DISKS
 from supervised import Endpoint, ServerTest, snapshot
 from timing import races
 from waiting import wait_for
@@ -151,7 +152,7 @@ class RootKeyTest(AccountChecks, ServerTest):
     def test_every_start_applies_the_variables(self):
         """Each start works on the access keys that the previous one has left."""
         store = self.local_machine(tls=False)  # The other tests cover a store with TLS.
-        store.start("a", env=UNTIDY_VARIABLES)
+        store.start("a", ON_DISKS, env=UNTIDY_VARIABLES)
 
         # The next start undoes changes to the root key and the buckets, and applies a new secret key.
         self.fill(store, {"/one/key": b"kept"})
@@ -219,7 +220,7 @@ class RootKeyTest(AccountChecks, ServerTest):
         (store / "password").write_text(OWNER.secret_key + "\r\n")
         files = [f"{prefix}_ROOT_USER_FILE=user", f"{prefix}_ROOT_PASSWORD_FILE={store / 'password'}"]
 
-        output = store.start("a", env=[*files, "LARDER_BUCKETS=one"])
+        output = store.start("a", ON_DISKS, env=[*files, "LARDER_BUCKETS=one"])
         self.assertNotIn("ignored", output)
         self.assertEqual(self.buckets(store, OWNER), ["one"])
         self.assert_rejected(store, account=None)
@@ -290,7 +291,7 @@ class RootKeyTest(AccountChecks, ServerTest):
 
     def test_the_key_stays_when_your_own_file_is_added(self):
         store = self.local_machine()
-        store.start("a", env=root_variables(OWNER, buckets="one"))
+        store.start("a", ON_DISKS, env=root_variables(OWNER, buckets="one"))
         store.stop()
         (store / "accounts").write_text("mine my-secret admin\n")
 
@@ -337,6 +338,7 @@ class MachinesTest(AccountChecks, FailoverTest):
     def test_all_machines_share_the_buckets_and_the_root_key(self):
         machines = self.new_hosts(3)
         first, second, third = machines
+        first.options.append(ON_DISKS)
         first.env = root_variables(OWNER, buckets="shared bucket0", prefix="MINIO")
         second.env = root_variables(OWNER, buckets="shared bucket1", prefix="MINIO")
         third.env = root_variables(OWNER, buckets="shared bucket2", prefix="MINIO")

@@ -18,6 +18,7 @@ from command_runner import ANY
 from failover import FailoverTest, roster
 from fixtures import Fixture
 from harness import fetch, seed
+from store_secrets import ON_DISKS
 from supervised import ServerTest
 from waiting import wait_for
 
@@ -238,7 +239,7 @@ class SeveralMachines(FailoverTest):
             return fetch("GET", first.url + "/missing", None, basic(f"owner:{password}")).status
 
         give_password(first, "the-first-password")
-        self.found_store(first)
+        self.found_store(first, ON_DISKS)
         give_password(second, "the-second-password")
 
         # Neither the join nor a restart applies the second machine's password.

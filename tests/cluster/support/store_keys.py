@@ -7,6 +7,7 @@ import pathlib
 
 from access import file_with
 from offsite_drill import Host
+from store_secrets import ON_DISKS
 from supervised import Endpoint
 
 AES256 = {"x-amz-server-side-encryption": "AES256"}
@@ -17,7 +18,8 @@ STORE_KEY_OPTIONS = ["--store-key", "--credentials",
 
 
 class Site(Host):
-    """A machine with the disks "a" and "b", whose secrets are in "system", as after `larder init`."""
+    """A machine with the disks "a" and "b", whose secrets are in "system", as after `larder init`.
+    Without `options`, the disks have the secrets."""
 
     def __init__(self, test, password=ROOT[1], options=("--secrets-dir", "system")):
         super().__init__(test)
@@ -27,7 +29,7 @@ class Site(Host):
         self.password_file.write_text(password + "\n")
         self.server.options += ["--root-user", ROOT[0], "--root-password-file", self.password_file]
 
-        self.server.start("a", "b", *options)
+        self.server.start("a", "b", *(options or [ON_DISKS]))
         self.env["LARDER_STORE"] = str(self.server.home)
 
     @property

@@ -6,6 +6,8 @@ import secrets
 
 ROOT = "owner", "the-password-of-the-owner"
 VARIABLES = ["LARDER_ROOT_USER=" + ROOT[0], "LARDER_ROOT_PASSWORD=" + ROOT[1]]
+# With this option, a new store keeps its secrets on the data disks, even if its root password is strong.
+ON_DISKS = "--secrets-dir="
 
 
 def write_secret(*machines, prefix="larder-new-ca:"):

@@ -14,7 +14,7 @@ import means  # The import makes the harness available, so it comes first.
 from command_runner import run_command
 from harness import SLOW
 from power import disks_for
-from store_secrets import VARIABLES, in_force, private_files, write_secret
+from store_secrets import ON_DISKS, VARIABLES, in_force, private_files, write_secret
 from supervised import ServerTest, objects
 
 
@@ -32,7 +32,7 @@ class MovingSecrets(ServerTest):
 
     def create_store(self, *options):
         """Creates a store with two objects, stops it, and returns its secrets."""
-        self.store.start(*options, env=VARIABLES)
+        self.store.start(ON_DISKS, *options, env=VARIABLES)
         self.stored = self.fill(self.store, objects(2))
         self.store.stop()
         return in_force(self.first_disk)

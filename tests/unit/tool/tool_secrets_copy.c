@@ -4,6 +4,7 @@
 #include "tests/unit/rows.h"
 #include "tools/larder/server/security/copy_keeper.h"
 #include "tools/larder/server/security/secrets_copy.h"
+#include "tools/larder/server/security/secrets_memory.h"
 
 #define BUF_OF(text) ((struct buf){.data = (char *)(text), .len = sizeof(text) - 1})
 #define SECRET       "the cluster secret\n"
@@ -38,6 +39,9 @@ TEST(only_a_change_by_the_operator_begins_a_copy)
         {"the last of the machines that have joined",
          {.has_secrets_dir = true, .can_join_again = true, .is_left_alone = true},
          true},
+        {"secrets in memory",
+         {.has_secrets_dir = true, .is_in_memory = true, .can_join_again = true},
+         true},
         {"a password in a variable",
          {.has_secrets_dir = true, .is_moving = true, .has_new_root_key = true},
          false},
@@ -45,6 +49,41 @@ TEST(only_a_change_by_the_operator_begins_a_copy)
 
     FOR_EACH (row, rows)
         ck_row(copy_keeper_is_wanted(&row->facts) == row->is_wanted);
+}
+
+TEST(only_a_strong_password_puts_the_secrets_into_memory)
+{
+    static const struct {
+        const char *name;
+        struct memory_facts facts;
+        bool is_wanted;
+    } rows[] = {
+        {"a new store", {.has_strong_password = true, .creates_store = true}, true},
+        {"a short password, or none", {.creates_store = true}, false},
+        {"--secrets-dir",
+         {.has_strong_password = true, .creates_store = true, .has_option = true},
+         false},
+        {"the package's service",
+         {.has_strong_password = true, .creates_store = true, .is_service = true},
+         false},
+        {"the setup of a new store",
+         {.has_strong_password = true, .creates_store = true, .is_setup_only = true},
+         false},
+        {"a machine joins a store with the secrets on its disks",
+         {.has_strong_password = true},
+         false},
+        {"a machine joins a store that keeps them apart",
+         {.has_strong_password = true, .joins_store_with_secrets_apart = true},
+         true},
+        {"the setup of such a machine",
+         {.has_strong_password = true,
+          .joins_store_with_secrets_apart = true,
+          .is_setup_only = true},
+         true},
+    };
+
+    FOR_EACH (row, rows)
+        ck_row(secrets_memory_is_wanted(&row->facts) == row->is_wanted);
 }
 
 TEST(the_content_keeps_a_previous_secret_that_is_not_text)

@@ -155,6 +155,8 @@ static int load_directories(struct machine *machine)
     if (!directories_load(machine) || !state_file_check(machine) || !check_rebuild(machine) ||
         !secrets_dir_load(machine))
         return EXIT_FAILED;
+    if (!secrets_memory_open(machine))
+        return EXIT_TROUBLE;
 
     /* This start also serves a job that is waiting for a restart. */
     const struct disk *home = directories_home(machine);
@@ -201,6 +203,7 @@ static int configure(struct machine *machine)
         !security_check_files(machine->members) || !provisions_choose(machine))
         return EXIT_TROUBLE;
 
+    secrets_memory_choose(machine);
     minio_options_apply(machine);
     if (!encrypted_disks_check_variables(machine) || !shared_begin(machine))
         return EXIT_TROUBLE;

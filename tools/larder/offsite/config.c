@@ -6,6 +6,7 @@
 #include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -33,6 +34,13 @@ static bool is_restored[countof(path_variables)];
 const char *offsite_config_path(const char *name, struct buf *path)
 {
     offsite_folder_find(path);
+    size_t folder_len = path->len;
+    buf_adds(path, "/" OFFSITE_RECORDS_LINK);
+
+    struct stat info;
+    bool has_link = !lstat(buf_text(path), &info) && S_ISLNK(info.st_mode);
+    if (!has_link || text_after_prefix(name, OFFSITE_CONFIG_FILE))
+        buf_truncate(path, folder_len);
     buf_addf(path, "/%s", name);
     return buf_text(path);
 }
@@ -41,7 +49,8 @@ const char *offsite_config_path(const char *name, struct buf *path)
 static int write_file(const char *name, const struct buf *text)
 {
     SCOPED_BUF path = {};
-    (void)offsite_config_path("", &path);
+    (void)offsite_config_path(name, &path);
+    buf_truncate(&path, path.len - strlen(name));
 
     /* Create the directory and its missing parents. */
     for (char *slash = path.data; (slash = strchr(slash + 1, '/'));) {

@@ -211,8 +211,11 @@ static void say_security(const struct machine *machine)
     if (machine->root_key.name)
         say("  Root key    the access key in %s\n", machine->root_key.origin);
     say("  Secret      %s\n", paths->secret);
-    if (paths->ca[0])
-        say("  CA          %s (give this certificate to clients)\n", paths->ca);
+
+    SCOPED_BUF ca = {};
+    security_add_public_ca(machine, directories_home(machine), &ca);
+    if (ca.len)
+        say("  CA          %s (give this certificate to clients)\n", buf_text(&ca));
     if (machine->is_exposed) {
         say("  Token       %s/security/token (grants full access)\n", home);
 

@@ -47,6 +47,7 @@
 #include "tools/larder/server/security/provisions.h"
 #include "tools/larder/server/security/ring_file.h"
 #include "tools/larder/server/security/root_key.h"
+#include "tools/larder/server/security/secrets_memory.h"
 
 enum {
     FILE_PATH_SIZE = DISK_PATH_SIZE + 64, /* Large enough for a file in one of the directories. */
@@ -152,8 +153,9 @@ struct machine {
     size_t asked;              /* How often another machine was asked for its roster. */
     uint64_t asked_ms;         /* When that last happened, from loop_now_ms(). */
 
-    /* The --secrets-dir in use, and the one that this start leaves. Their paths may be "". */
+    /* The secrets directory in use, and the one that this start leaves. A path may be "". */
     struct disk secrets, former_secrets;
+    struct secrets_memory memory;
     struct security_paths paths;
     struct buf copied[SECURITY_FILES]; /* What was last copied to the other directories. */
     bool created_credentials;          /* This start has created the access key 'admin'. */

@@ -585,6 +585,8 @@ static bool keep_running(struct supervisor *supervisor)
             idle_note_work();
 
         if (loop_now_ms() >= check_ms || has_news) {
+            if (secrets_memory_report_loss(supervisor->machine))
+                return true;
             if (have_disks_changed(supervisor) || rival_is_running(supervisor->machine) ||
                 unset_is_requested(supervisor->machine) || accept_restart(supervisor->machine))
                 return true;
@@ -596,6 +598,8 @@ static bool keep_running(struct supervisor *supervisor)
                 unset_finish(supervisor->machine);
             }
 
+            /* The backup's job must not run with a configuration that a restart would lose. */
+            secrets_memory_save(supervisor->machine);
             backup_job_keep(&supervisor->backup_job, supervisor->machine, supervisor->processes);
             if (owes_api_line)
                 owes_api_line = !banner_print_api(supervisor->machine);

@@ -14,7 +14,9 @@
 #include "common/base/buf.h"
 #include "common/base/files/durable.h"
 #include "common/base/options/options.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
+#include "tools/larder/server/memory_dir.h"
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/output.h"
 #include "tools/larder/terminal/proxy.h"
@@ -534,12 +536,23 @@ const char *local_config_s3(void)
     return text_or_null(&s3);
 }
 
+bool local_config_is_locked(const char *path)
+{
+    return text_after_prefix(path, MEMORY_DIR_OF_SECRETS) && read_error(path) == ENOENT;
+}
+
 /* Only the first file is reported, because the others usually have the same cause. */
 void local_config_skip(const char *path)
 {
     if (skipped.len)
         return;
     int error = read_error(path);
+    if (local_config_is_locked(path)) {
+        buf_adds(&skipped, ". " LOCAL_CONFIG_LOCKED);
+        has_skipped_file = true;
+        return;
+    }
+
     buf_addf(&skipped, ". This machine's %s could not be %s (%s); ", path, error ? "read" : "used",
              error ? strerror(error) : "its content is invalid");
     if (error == EACCES)

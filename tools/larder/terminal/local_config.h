@@ -50,6 +50,13 @@ const char *local_config_disk(void);
 /* Returns the URL of the S3 endpoint, which only client.conf has. */
 const char *local_config_s3(void);
 
+#define LOCAL_CONFIG_LOCKED                                                                        \
+    "This machine's secrets are encrypted while 'larder server' is stopped. Start it, and run "    \
+    "the "                                                                                         \
+    "command in the same container or on the same host"
+/* Returns whether the file is missing for that reason. */
+bool local_config_is_locked(const char *path);
+
 /* Records that the command continues without the local file `path`, which it could not use. */
 void local_config_skip(const char *path);
 /* Appends a sentence that names the skipped file, if there is one, to the message of a request that

@@ -31,6 +31,7 @@ storage:
   class: "" # The cluster's default.
 
 # A Secret with root-user, root-password and cluster-secret (at least 32 random characters).
+# The store can encrypt objects only if its first root-password has at least 16 characters.
 # Without one, the chart generates it. For event notifications, add the key webhooks to your Secret,
 # and --webhooks=/run/secrets/store/webhooks to extraArgs.
 existingSecret: ""

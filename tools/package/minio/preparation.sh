@@ -86,7 +86,7 @@ find_secret()
 }
 
 # Exports the MINIO_ variables in the file that MINIO_CONFIG_ENV_FILE names. No shell runs that file.
-# larder's two variables for encryption count too, because they belong beside MinIO's.
+# larder's variables for encryption and a former password count too, because they belong beside MinIO's.
 # If user 900 can have written it, root must not act on the paths in it, so this sets `is_untrusted`.
 read_variables()
 {
@@ -105,7 +105,8 @@ read_variables()
         if [[ $line =~ $pattern ]]; then
             local name=${BASH_REMATCH[2]^^} value=${BASH_REMATCH[3]}
             [[ $value != \"*\" && $value != \'*\' ]] || value=${value:1:-1}
-            [[ $name != MINIO_* && $name != LARDER_@(ENCRYPTED_DISKS|CLIENT_KEYS) ]] || export "$name=$value"
+            [[ $name != MINIO_* && $name != LARDER_@(ENCRYPTED_DISKS|CLIENT_KEYS|FORMER_ROOT_PASSWORD) ]] ||
+                export "$name=$value"
         elif [[ ! $line =~ $comment && ${line^^} == *MINIO_* ]]; then
             refuse "line $number of $file is not understood, and may hold a restriction. Write it as NAME=VALUE"
         fi
@@ -118,7 +119,7 @@ read_variables()
 pass_on_root_key()
 {
     local name variable file text
-    for name in MINIO_ROOT_USER MINIO_ROOT_PASSWORD; do
+    for name in MINIO_ROOT_USER MINIO_ROOT_PASSWORD LARDER_FORMER_ROOT_PASSWORD; do
         variable=${name}_FILE
         [[ ${!variable-} && ! ${!name-} ]] || continue
         find_secret "${!variable}"

@@ -283,6 +283,10 @@ int key_store_choose(struct key_command *key, bool needs_store)
         return connect_to(key, local);
 
     key->path = local_config_accounts();
+    if (key->path && local_config_is_locked(key->path)) {
+        output_error("key: cannot read the access keys. " LOCAL_CONFIG_LOCKED);
+        return EXIT_TROUBLE;
+    }
     if (key->path)
         return try_local_store(key);
     return usage("no credentials file is configured on this machine. If 'larder server' runs the "

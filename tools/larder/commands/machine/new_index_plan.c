@@ -18,8 +18,6 @@
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
-#include "tools/larder/terminal/arguments.h"
-#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
 enum { STATUS_MS = 10 * 1000 };
@@ -419,8 +417,7 @@ bool new_index_plan(struct job *job, struct index_plan *plan)
 {
     const struct new_index_options *options = plan->options;
     const struct membership *members = job->survey.members;
-    if (!find_home(job, plan) || !local_config_load_store(plan->home.path) ||
-        !arguments_connect(local_config_master(), NULL, NULL))
+    if (!find_home(job, plan) || !job_connect_to_machines(job, plan->home.path))
         return false;
 
     plan->source = options->backup ? FROM_BACKUP : FROM_OBJECTS;

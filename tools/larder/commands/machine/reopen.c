@@ -4,7 +4,6 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -124,33 +123,6 @@ static bool restore_secret_file(struct job *job, const struct reopening *reopeni
                                       &reopening->copy.token.secret);
 }
 
-/* Fills the secrets directory as a backup would. The token comes last, because a start takes it as
- * the sign that the secrets are there. */
-static bool write_secrets(const struct disk *dir, const struct secrets_copy *copy)
-{
-    SCOPED_BUF token = {};
-    token_format(&copy->token, &token);
-    bool has_own_ca = copy->token.ca_key.len > 0;
-
-    const struct {
-        const char *name;
-        const struct buf *content;
-        bool is_wanted;
-        enum file_access access;
-    } files[] = {
-        {"security/secret", &copy->token.secret, true, FILE_PRIVATE},
-        {PREVIOUS_SECRET, &copy->previous_secret, copy->previous_secret.len > 0, FILE_PRIVATE},
-        {"security/ca-key.pem", &copy->token.ca_key, has_own_ca, FILE_PRIVATE},
-        {"security/ca.pem", &copy->token.ca, has_own_ca, FILE_PUBLIC},
-        {"security/token", &token, true, FILE_PRIVATE},
-    };
-    for (size_t i = 0; i < countof(files); i++)
-        if (files[i].is_wanted &&
-            !files_write(dir, files[i].name, files[i].content, files[i].access))
-            return false;
-    return true;
-}
-
 static bool restore_directory(const struct job *job, const struct reopening *reopening)
 {
     struct membership *members = reopening->survey.members;
@@ -175,7 +147,7 @@ static bool restore_directory(const struct job *job, const struct reopening *reo
     }
 
     memcpy(dir.path, members->secrets_at, sizeof dir.path);
-    bool ok = write_secrets(&dir, &reopening->copy);
+    bool ok = secrets_copy_unpack(&dir, &reopening->copy);
     (void)close(dir.fd);
     return ok;
 }

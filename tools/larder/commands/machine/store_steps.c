@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <sys/wait.h>
 
+#include "common/access/secret.h"
 #include "common/base/loop.h"
 #include "common/format/network/address.h"
 #include "tools/larder/api/client.h"
@@ -33,6 +34,23 @@ enum { POLL_MS = 250, READY_MS = 15 * 1000, HINT_MS = 30 * 1000, WAIT_MS = 120 *
 enum { PAUSE_MS = 30 * 1000, PAUSES_MAX = 5 };
 
 /* --- Asking --- */
+
+bool job_connect_to_machines(const struct job *job, const char *dir)
+{
+    if (!local_config_load_store(dir) || !arguments_connect(local_config_master(), NULL, NULL))
+        return false;
+
+    /* A master that refuses the requests would seem to have no index. */
+    bool is_locked = local_config_secret() && local_config_is_locked(local_config_secret());
+    if (!is_locked || secret_is_set() || !addresses_has_other_volumes(job->survey.members))
+        return true;
+
+    output_error("cannot ask the other machines, because this machine's secrets are encrypted "
+                 "while 'larder server' is stopped. Put the cluster secret into a file that "
+                 "LARDER_SECRET_FILE names, and run the command again. The log of any other "
+                 "machine says where it has that secret");
+    return false;
+}
 
 /* Fetches the store's state into job->store, and returns whether it has a list of volumes. If
  * `masters` is NULL, the client.conf on this machine's disks names them. It connects again each

@@ -13,6 +13,9 @@
 /* Starts a stopped service if it can run, except in a dry run, so that the store sees this
  * machine's remaining disks. It reloads the job, and returns false only if that fails. */
 [[nodiscard]] bool job_start_if_stopped(struct job *job);
+/* Loads the CA and the cluster secret that the data directory `dir` names, for requests to the
+ * store's machines. */
+[[nodiscard]] bool job_connect_to_machines(const struct job *job, const char *dir);
 /* Fetches the store's state after a new check of its volumes. If `masters` is NULL, this machine's
  * disks name the masters. Returns false if the store has not responded, for which it prints no
  * error, or if a disk could not be tested. */

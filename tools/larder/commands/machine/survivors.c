@@ -6,10 +6,9 @@
 
 #include "common/base/alloc.h"
 #include "tools/larder/api/client.h"
+#include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/network/addresses.h"
-#include "tools/larder/terminal/arguments.h"
-#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
 /* --- Asking --- */
@@ -23,7 +22,7 @@ static bool connect_to_store(const struct job *job)
                      "service once");
         return false;
     }
-    return local_config_load_store(dir) && arguments_connect(local_config_master(), NULL, NULL);
+    return job_connect_to_machines(job, dir);
 }
 
 /* Fetches what the master at `address` knows. `report` stays empty if it does not respond. Prints

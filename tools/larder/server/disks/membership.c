@@ -10,11 +10,13 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/base/json_writer.h"
+#include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/memory_dir.h"
 
 /* The values of the member "format". FORMAT is the newest; format_of() says when each applies. */
-enum { FIRST_FORMAT = 1, CLUSTER_FORMAT = 2, FORMAT = 3, SLOT_MAX = 65535 };
+enum { FIRST_FORMAT = 1, CLUSTER_FORMAT = 2, SECRETS_FORMAT = 3, FORMAT = 4, SLOT_MAX = 65535 };
 
 const char *const setting_names[SETTINGS] = {
     [SETTING_LISTEN] = "listen",
@@ -293,19 +295,27 @@ struct membership *membership_parse(const char *text, size_t len, char self[IDEN
     return NULL;
 }
 
+bool membership_has_secrets_in_memory(const struct membership *membership)
+{
+    return text_after_prefix(membership->secrets_at, MEMORY_DIR_OF_SECRETS) != NULL;
+}
+
 /* --- Writing a record --- */
 
 /* Returns the oldest format that suits the record, so that only releases that would misread the
  * record refuse it:
  *
+ * - A release without the fourth format would take the secrets in memory for lost.
  * - A release without the third format would create secrets in place of those that have moved, or
  *   use revoked secrets.
  * - A release that knows only the first format runs the only master unless the machine has joined,
  *   and expects an index only on that master's machine. */
 static int format_of(const struct membership *m)
 {
-    if (m->secrets_at[0] || m->settings[SETTING_SECRETS_DIR][0] || m->revoked.hex[0])
+    if (membership_has_secrets_in_memory(m))
         return FORMAT;
+    if (m->secrets_at[0] || m->settings[SETTING_SECRETS_DIR][0] || m->revoked.hex[0])
+        return SECRETS_FORMAT;
 
     bool has_index = false;
     for (size_t i = 0; i < m->disk_count; i++)

@@ -141,6 +141,8 @@ struct membership {
 /* Appends the record for the directory whose ID is `self`. */
 void membership_format(const struct membership *membership, const char *self, struct buf *out);
 void membership_free(struct membership *membership); /* Accepts NULL. */
+/* Returns whether `secrets_at` is a directory of secrets_memory.h, which only a start can fill. */
+[[nodiscard]] bool membership_has_secrets_in_memory(const struct membership *membership);
 
 /* These copy the string, which may be NULL. */
 void own_setting_set_line(struct own_setting *own, const char *line);

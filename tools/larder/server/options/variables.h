@@ -15,6 +15,8 @@ enum variable {
     LARDER_ROOT_USER_FILE,
     LARDER_ROOT_PASSWORD,
     LARDER_ROOT_PASSWORD_FILE,
+    LARDER_FORMER_ROOT_PASSWORD,
+    LARDER_FORMER_ROOT_PASSWORD_FILE,
     LARDER_API_LINE, /* The images set this for MinIO's command; see banner_print_api(). */
     MINIO_ROOT_USER,
     MINIO_ROOT_USER_FILE,

@@ -13,8 +13,8 @@
 
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
-#include "tools/larder/server/processes/backup_files.h"
 #include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/terminal/output.h"
 
 #define CONFIG BACKUP_JOB_FOLDER "/" OFFSITE_CONFIG_FILE
 /* `larder offsite remove` leaves this file, so it distinguishes a removal from a new directory. */
@@ -134,8 +134,25 @@ static enum presence place_config(struct backup_job *job, const struct machine *
     return has_config ? CONFIG_PRESENT : CONFIG_ABSENT;
 }
 
+/* The job's records have no secrets, and may be large, so they stay on the home disk. */
+static void link_records(const struct machine *machine)
+{
+    const struct disk *home = directories_home(machine);
+    SCOPED_BUF folder = {};
+    buf_addf(&folder, "%s/" BACKUP_JOB_FOLDER, home->path);
+
+    int memory = machine->secrets.fd;
+    if (durable_mkdir(home->fd, BACKUP_JOB_FOLDER) || durable_mkdir(memory, BACKUP_JOB_FOLDER) ||
+        symlinkat(buf_text(&folder), memory, BACKUP_JOB_FOLDER "/" OFFSITE_RECORDS_LINK))
+        output_error("warning: cannot use %s: %s. A restart will lose what 'larder offsite status' "
+                     "shows",
+                     buf_text(&folder), strerror(errno));
+}
+
 void backup_job_follow_secrets(const struct machine *machine)
 {
+    if (machine->memory.is_on)
+        link_records(machine);
     (void)place_config(&(struct backup_job){}, machine);
 }
 

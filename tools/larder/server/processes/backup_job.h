@@ -6,9 +6,8 @@
 
 #include <time.h>
 
+#include "tools/larder/server/processes/backup_files.h"
 #include "tools/larder/server/processes/processes.h"
-
-#define BACKUP_JOB_FOLDER "offsite" /* It is in secrets_home(). */
 
 /* The struct starts zeroed. */
 struct backup_job {

@@ -13,6 +13,7 @@
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/processes/backup_job.h"
 #include "tools/larder/server/security/secrets_dir.h"
+#include "tools/larder/server/security/security.h"
 #include "tools/larder/server/settings/value.h"
 
 /* Appends the line `name` with the file's path, unless that is "". A file in DIR/security is
@@ -72,7 +73,7 @@ void client_conf_write(const struct machine *machine)
     const char *scheme = members->tls ? "https://" : "http://";
     for (const struct disk *disk = members->disks; disk < members->disks + members->disk_count;
          disk++) {
-        SCOPED_BUF text = {};
+        SCOPED_BUF text = {}, ca = {};
         if (!directories_uses(disk))
             continue;
 
@@ -81,7 +82,8 @@ void client_conf_write(const struct machine *machine)
         role_list_masters(machine, scheme, &text);
         buf_addf(&text, "\nadvertise = %s\n", machine->own);
         add_s3(machine, scheme, &text);
-        add_file(machine, disk, "tls-ca", machine->paths.ca, &text);
+        security_add_public_ca(machine, disk, &ca);
+        add_file(machine, disk, "tls-ca", buf_text(&ca), &text);
         add_file(machine, disk, "secret", machine->paths.secret, &text);
         add_accounts(machine, &text);
         buf_addf(&text, "offsite = \"%s/" BACKUP_JOB_FOLDER "\"\n", secrets_home(machine)->path);

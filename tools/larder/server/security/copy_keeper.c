@@ -20,7 +20,7 @@ bool copy_keeper_is_wanted(const struct copy_facts *facts)
 {
     if (!facts->has_secrets_dir)
         return false;
-    if (facts->has_copy || facts->has_key_ring || facts->is_left_alone)
+    if (facts->is_in_memory || facts->has_copy || facts->has_key_ring || facts->is_left_alone)
         return true;
     return !facts->can_join_again && facts->has_password_file &&
            (facts->is_moving || facts->has_new_root_key);
@@ -59,6 +59,17 @@ static bool read_accounts(struct machine *machine, struct buf *accounts)
     return true;
 }
 
+static void take_given_key(struct machine *machine)
+{
+    struct copy_keeper *keeper = &machine->copy_keeper;
+    if (!machine->root_key.name)
+        return;
+
+    buf_clear(&keeper->root_user);
+    buf_adds(&keeper->root_user, machine->root_key.name);
+    buf_assign(&keeper->root_password, &machine->root_key.secret);
+}
+
 /* Takes the root access key from the accounts. If they lack it, the copy keeps its password,
  * because the given one may have leaked. That is used only until the store can be asked. */
 static void find_root_key(struct machine *machine)
@@ -70,10 +81,8 @@ static void find_root_key(struct machine *machine)
     if (read_accounts(machine, &accounts)) {
         keeper->revision = accounts_revision(machine);
         (void)root_key_find(&accounts, given->name, &keeper->root_user, &keeper->root_password);
-    } else if (given->name && !machine->access_keys.has_synced) {
-        buf_clear(&keeper->root_user);
-        buf_adds(&keeper->root_user, given->name);
-        buf_assign(&keeper->root_password, &given->secret);
+    } else if (!machine->access_keys.has_synced) {
+        take_given_key(machine);
     }
 }
 
@@ -100,18 +109,19 @@ static void format_content(const struct machine *machine, struct buf *content)
 
 /* One pass over the disks. */
 struct update {
+    const char *name, *password; /* The file's name, and the password that must open it. */
     struct buf content;
     struct buf file;       /* An encrypted form of the content, once there is one. */
     bool has_new_password; /* The password has opened no copy so far. */
 };
 
 /* Returns whether a disk's file has the content. If so, the other disks get the same file. */
-static bool adopt_file(struct update *update, const struct buf *file, const char *password)
+static bool adopt_file(struct update *update, const struct buf *file)
 {
     SCOPED_BUF content = {};
     if (update->file.len)
         return buf_equal(file, &update->file);
-    if (!secrets_copy_decrypt(file, password, &content))
+    if (!secrets_copy_decrypt(file, update->password, &content))
         return false;
 
     update->has_new_password = false;
@@ -124,34 +134,29 @@ static bool adopt_file(struct update *update, const struct buf *file, const char
 static bool update_disk(const struct machine *machine, const struct disk *disk,
                         struct update *update)
 {
-    const char *password = buf_text(&machine->copy_keeper.root_password);
     SCOPED_BUF file = {};
-    if (secrets_copy_read(disk, COPY_FILE, &file) && adopt_file(update, &file, password))
+    if (secrets_copy_read(disk, update->name, &file) && adopt_file(update, &file))
         return true;
 
-    if (!update->file.len &&
-        !secrets_copy_encrypt(&machine->token.secret, &update->content, password, &update->file)) {
+    if (!update->file.len && !secrets_copy_encrypt(&machine->token.secret, &update->content,
+                                                   update->password, &update->file)) {
         buf_clear(&update->file);
         output_error("cannot encrypt the copy of the secrets. That needs OpenSSL, and 64 MiB of "
                      "free memory");
         return false;
     }
-    return secrets_copy_write(disk, COPY_FILE, &update->file);
+    return secrets_copy_write(disk, update->name, &update->file);
 }
 
-/* Gives each disk in use the content, and returns whether all of them have it. */
-static bool update_disks(const struct machine *machine, const struct buf *content)
+/* Gives the file `name` on each disk in use the content, and returns whether all of them have it.
+ */
+static bool update_disks(const struct machine *machine, const char *name,
+                         const struct buf *password, const struct buf *content)
 {
-    const char *password = buf_text(&machine->copy_keeper.root_password);
-    if (machine->ring_file.keys && store_backup_judge_password(password) != BACKUP_KEYS_ENCRYPTED) {
-        output_error("warning: the root password is too short to protect the key of the store's "
-                     "encrypted objects, so the data disks' copy of the secrets keeps the former "
-                     "password. Give the root access key at least %d characters",
-                     BACKUP_PASSWORD_MIN);
-        return false;
-    }
-
-    struct update update = {.content = *content, .has_new_password = true};
+    struct update update = {.name = name,
+                            .password = buf_text(password),
+                            .content = *content,
+                            .has_new_password = true};
     bool ok = true;
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
@@ -159,15 +164,70 @@ static bool update_disks(const struct machine *machine, const struct buf *conten
             ok = false;
     }
 
+    bool is_in_memory = machine->memory.is_on;
     if (!ok)
         output_error("warning: a data disk lacks the current encrypted copy of the secrets, so it "
-                     "may be unable to restore a lost system disk. Check that disk");
-    else if (update.has_new_password && !machine->options->setup_only)
-        output_error(
-            "the present root password opens the copy of the secrets on the data disks. "
-            "Record it outside this machine, because you need it if the system disk fails");
+                     "may be unable to restore %s. Check that disk",
+                     is_in_memory ? "them" : "a lost system disk");
+    else if (update.has_new_password && !machine->options->setup_only && !strcmp(name, COPY_FILE))
+        output_error("the present root password opens the copy of the secrets on the data disks. "
+                     "Record it outside this machine, because you need it %s",
+                     is_in_memory ? "to start the store" : "if the system disk fails");
     buf_free(&update.file);
     return ok;
+}
+
+static bool is_strong(const struct buf *password)
+{
+    return store_backup_judge_password(buf_text(password)) == BACKUP_KEYS_ENCRYPTED;
+}
+
+static bool update_for_secrets_dir(const struct machine *machine, const struct buf *content)
+{
+    const struct buf *password = &machine->copy_keeper.root_password;
+    if (!machine->ring_file.keys || is_strong(password))
+        return update_disks(machine, COPY_FILE, password, content);
+
+    output_error("warning: the root password is too short to protect the key of the store's "
+                 "encrypted objects, so the data disks' copy of the secrets keeps the former "
+                 "password. Give the root access key at least %d characters",
+                 BACKUP_PASSWORD_MIN);
+    return false;
+}
+
+/* In this order, the given password opens one of each disk's files at every moment. */
+static bool update_for_memory(const struct machine *machine, const struct buf *content)
+{
+    const struct buf *given = secrets_memory_password(machine);
+    const struct buf *stored = &machine->copy_keeper.root_password;
+    const struct buf *password = is_strong(stored) ? stored : given;
+    bool is_given_outdated = given->len && !buf_equal(given, password);
+    if (!password->len)
+        return false;
+
+    if (is_given_outdated && !update_disks(machine, FORMER_COPY_FILE, given, content))
+        return false;
+    if (!update_disks(machine, COPY_FILE, password, content))
+        return false;
+    if (!is_given_outdated)
+        secrets_copy_delete_all(machine->members, FORMER_COPY_FILE);
+    return true;
+}
+
+/* Writes the copies, and remembers what the disks then have. */
+static bool update_copies(struct machine *machine, const struct buf *content)
+{
+    struct copy_keeper *keeper = &machine->copy_keeper;
+    bool ok = machine->memory.is_on ? update_for_memory(machine, content)
+                                    : update_for_secrets_dir(machine, content);
+    if (!ok) {
+        buf_clear(&keeper->content);
+        return false;
+    }
+
+    buf_assign(&keeper->content, content);
+    buf_assign(&keeper->password, &keeper->root_password);
+    return true;
 }
 
 void copy_keeper_begin(struct machine *machine)
@@ -175,6 +235,7 @@ void copy_keeper_begin(struct machine *machine)
     const struct membership *members = machine->members;
     struct copy_keeper *keeper = &machine->copy_keeper;
     struct copy_facts facts = {.has_secrets_dir = has_secrets_dir(machine),
+                               .is_in_memory = machine->memory.is_on,
                                .has_key_ring = machine->ring_file.keys != NULL,
                                .is_left_alone = is_left_alone(members),
                                .can_join_again = members->joined || machine->options->peers.count,
@@ -195,14 +256,18 @@ void copy_keeper_begin(struct machine *machine)
     }
 
     keeper->is_on = copy_keeper_is_wanted(&facts);
-    if (!keeper->is_on || !is_outdated)
+    if (!keeper->is_on || !(is_outdated || facts.is_in_memory))
         return;
 
-    SCOPED_BUF content = {};
+    /* The mirror may lack the root access key, but secrets in memory need their copy now. */
     find_root_key(machine);
+    if (facts.is_in_memory && !keeper->root_password.len)
+        take_given_key(machine);
+
+    SCOPED_BUF content = {};
     format_content(machine, &content);
     if (keeper->root_password.len)
-        (void)update_disks(machine, &content); /* copy_keeper_refresh() tries again. */
+        (void)update_copies(machine, &content); /* copy_keeper_refresh() tries again. */
 }
 
 void copy_keeper_refresh(struct machine *machine)
@@ -230,13 +295,8 @@ void copy_keeper_refresh(struct machine *machine)
         buf_equal(&keeper->root_password, &keeper->password))
         return;
 
-    if (!update_disks(machine, &content)) {
+    if (!update_copies(machine, &content))
         keeper->retry_ms = loop_now_ms() + RETRY_MS;
-        buf_clear(&keeper->content);
-        return;
-    }
-    buf_assign(&keeper->content, &content);
-    buf_assign(&keeper->password, &keeper->root_password);
 }
 
 void copy_keeper_free(struct copy_keeper *keeper)

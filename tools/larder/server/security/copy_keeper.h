@@ -3,6 +3,9 @@
  *
  * The password is the secret key that the root access key has in the store. The copy therefore
  * follows a rotation, wherever that was made, and a revoked password does not open it.
+ *
+ * A machine with its secrets in memory (secrets_memory.h) needs a copy at every start. While it is
+ * given another password than the store has, it therefore keeps a second copy with that password.
  */
 #pragma once
 
@@ -23,6 +26,7 @@ struct copy_keeper {
 /* What a start knows when it decides whether the machine keeps a copy. */
 struct copy_facts {
     bool has_secrets_dir;
+    bool is_in_memory; /* That directory is in memory. */
     bool has_copy;     /* One of the disks has a copy. */
     bool has_key_ring; /* The store has encrypted objects, whose key any one disk must give back. */
     bool can_join_again;    /* The machine has joined, or has --machines. */

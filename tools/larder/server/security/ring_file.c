@@ -23,6 +23,7 @@
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/security/secrets_copy.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
 #define ROUTE_KEY_RING ROUTE_ACCOUNTS "?" KEY_RING_QUERY
@@ -80,7 +81,7 @@ bool ring_file_check(const struct machine *machine)
     if (!members->secrets_at[0] || !has_file(members))
         return true;
 
-    if (!members->settings[SETTING_SECRETS_DIR][0]) {
+    if (!*secrets_dir_wanted(machine)) {
         output_error("cannot drop --secrets-dir, because the data disks would then reveal the key "
                      "of the store's encrypted objects; " SEE_MANUAL);
         return false;
@@ -99,7 +100,7 @@ bool ring_file_check(const struct machine *machine)
 
 bool ring_file_check_join(struct machine *machine)
 {
-    if (machine->members->settings[SETTING_SECRETS_DIR][0] || !machine->token.secret.len)
+    if (*secrets_dir_wanted(machine) || !machine->token.secret.len)
         return true;
 
     size_t len;
@@ -119,7 +120,7 @@ bool ring_file_check_join(struct machine *machine)
 
     output_error("cannot join the store, because this machine's data disks would reveal the key of "
                  "its encrypted objects. Add '--secrets-dir DIR' with a directory on the system "
-                 "disk, or use 'larder join'");
+                 "disk, or give the store's root access key, or use 'larder join'");
     return false;
 }
 
@@ -214,15 +215,6 @@ static bool keep_unopened_copies(const struct machine *machine)
     return true;
 }
 
-static void delete_unopened_copies(const struct membership *members)
-{
-    for (size_t i = 0; i < members->disk_count; i++) {
-        const struct disk *disk = &members->disks[i];
-        if (directories_uses(disk) && files_exist(disk, UNOPENED_COPY_FILE))
-            (void)secrets_copy_write(disk, UNOPENED_COPY_FILE, NULL);
-    }
-}
-
 /* Another machine may have the keys. After --allow-loss, the file has a key that the present secret
  * opens, so later starts need no option. */
 static bool may_do_without(const struct machine *machine, const struct buf *lines)
@@ -271,7 +263,7 @@ bool ring_file_prepare(struct machine *machine, const struct buf *last_secret)
     /* A full disk must not keep the store from starting. The master has the previous secret too. */
     bool is_saved = wrap(machine, &lines) && write_disks(machine);
     if (is_saved && has_all_keys)
-        delete_unopened_copies(members);
+        secrets_copy_delete_all(members, UNOPENED_COPY_FILE);
     return true;
 }
 

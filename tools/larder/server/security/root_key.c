@@ -212,8 +212,12 @@ static bool check_own_file(const struct machine *machine)
 
 /* A store that has run without MinIO's variables must not get an admin key, possibly a well-known
  * one, just because they are in the environment. */
-bool root_key_choose(struct machine *machine)
+bool root_key_read(struct machine *machine)
 {
+    if (machine->root_key.is_read)
+        return true;
+    machine->root_key.is_read = true;
+
     const struct server_options *options = machine->options;
     struct membership *members = machine->members;
     char *const *values = options->variables;
@@ -230,21 +234,36 @@ bool root_key_choose(struct machine *machine)
                      has_own ? "larder's own variables or options set the root access key"
                              : "the store was not created with them. Use LARDER_ROOT_USER and "
                                "LARDER_ROOT_PASSWORD, or their _FILE variants");
-    if (!has_own && !(has_minio && members->minio_root)) {
-        members->ignores_root_key &= options->setup_only;
+    if (!has_own && !(has_minio && members->minio_root))
+        return true;
+    if (!read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key))
+        return false;
+
+    /* MinIO's variables must work unchanged, because clients already have that secret key. */
+    const char *password = buf_text(&machine->root_key.secret);
+    return !creates_store || !has_own || typed_secret_check(password, "the root password");
+}
+
+bool root_key_read_former(const struct machine *machine, struct buf *password)
+{
+    const struct part former = {LARDER_FORMER_ROOT_PASSWORD, LARDER_FORMER_ROOT_PASSWORD_FILE};
+    return read_part(machine->options->variables, former, minio_variables.directory,
+                     "former root password", password);
+}
+
+bool root_key_choose(struct machine *machine)
+{
+    struct membership *members = machine->members;
+    if (!root_key_read(machine))
+        return false;
+    if (!machine->root_key.name) {
+        members->ignores_root_key &= machine->options->setup_only;
         return true;
     }
 
     members->ignores_root_key |= machine->is_new && members->joined && !members->takes_over &&
                                  !founding_is_cofounder(machine);
     members->secured = true;
-    if (!read_key(options, has_own ? &own_variables : &minio_variables, &machine->root_key))
-        return false;
-
-    /* MinIO's variables must work unchanged, because clients already have that secret key. */
-    const char *password = buf_text(&machine->root_key.secret);
-    if (creates_store && has_own && !typed_secret_check(password, "the root password"))
-        return false;
     return check_own_file(machine);
 }
 
@@ -558,9 +577,11 @@ static bool compare_with_store(struct machine *machine, struct buf *accounts, st
         return true;
 
     output_error("warning: %s and %s are ignored, because this machine has joined a store that "
-                 "does not have that root access key. Remove them, or change them to give the "
-                 "store a new one",
-                 key->origin, key->secret_origin);
+                 "does not have that root access key. %s, or change them to give the store a new "
+                 "one",
+                 key->origin, key->secret_origin,
+                 machine->memory.is_on ? "Keep them, because they open this machine's secrets"
+                                       : "Remove them");
     key->name = NULL;
     return true;
 }

@@ -36,10 +36,15 @@ struct root_key {
     char name_text[512]; /* The name from a variable. One that fills this is too long anyway. */
     struct buf secret;
     struct root_key_outcome outcome; /* What the edits have done, until it is reported. */
+    bool is_read;                    /* root_key_read() has run. */
     bool is_settled;                 /* The store has accepted or refused the key. */
 };
 
-/* Chooses and checks the key, and notes in the record that the store needs credentials. It writes
+/* Reads the key from the options or variables, if it is there. A second call does nothing. */
+[[nodiscard]] bool root_key_read(struct machine *machine);
+/* Appends the former root password, if the variables give one. */
+[[nodiscard]] bool root_key_read_former(const struct machine *machine, struct buf *password);
+/* Reads and checks the key, and notes in the record that the store needs credentials. It writes
  * nothing. */
 [[nodiscard]] bool root_key_choose(struct machine *machine);
 /* Puts the key into the machine's mirror, so that it applies from the master's first request. The

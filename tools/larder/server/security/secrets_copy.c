@@ -12,7 +12,9 @@
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
 #include "common/format/password_cipher.h"
+#include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/security/access_keys.h"
 #include "tools/larder/terminal/output.h"
 
 #define MARK "larder-secrets 1 "
@@ -60,6 +62,32 @@ void secrets_copy_free(struct secrets_copy *copy)
     token_free(&copy->token);
     buf_free(&copy->previous_secret);
     buf_free(&copy->root_user);
+}
+
+/* The token comes last, because a start takes it as the sign that the secrets are there. */
+bool secrets_copy_unpack(const struct disk *dir, const struct secrets_copy *copy)
+{
+    SCOPED_BUF token = {};
+    token_format(&copy->token, &token);
+    bool has_own_ca = copy->token.ca_key.len > 0;
+
+    const struct {
+        const char *name;
+        const struct buf *content;
+        bool is_wanted;
+        enum file_access access;
+    } files[] = {
+        {"security/secret", &copy->token.secret, true, FILE_PRIVATE},
+        {PREVIOUS_SECRET, &copy->previous_secret, copy->previous_secret.len > 0, FILE_PRIVATE},
+        {"security/ca-key.pem", &copy->token.ca_key, has_own_ca, FILE_PRIVATE},
+        {"security/ca.pem", &copy->token.ca, has_own_ca, FILE_PUBLIC},
+        {"security/token", &token, true, FILE_PRIVATE},
+    };
+    for (size_t i = 0; i < countof(files); i++)
+        if (files[i].is_wanted &&
+            !files_write(dir, files[i].name, files[i].content, files[i].access))
+            return false;
+    return true;
 }
 
 /* --- The file --- */
@@ -152,6 +180,13 @@ bool secrets_copy_write(const struct disk *disk, const char *name, const struct 
         (void)close(old);
     (void)close(opened.fd);
     return ok;
+}
+
+void secrets_copy_delete_all(const struct membership *members, const char *name)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (directories_uses(&members->disks[i]))
+            (void)secrets_copy_write(&members->disks[i], name, NULL);
 }
 
 /* Reads the copy that was written last. A disk that was missing at that time may have an earlier

@@ -13,7 +13,8 @@
 #include "tools/larder/server/joining/token.h"
 
 #define COPY_FILE "secrets.enc"
-/* While `larder secrets replace` changes the root password, the former password opens this file. */
+/* The former root password opens this file while `larder secrets replace` changes it, and while a
+ * machine with its secrets in memory still starts with it. */
 #define FORMER_COPY_FILE COPY_FILE ".former"
 /* A copy whose cluster secret the store has lost, and that encrypted objects need (ring_file.h). */
 #define UNOPENED_COPY_FILE COPY_FILE ".unopened"
@@ -29,6 +30,8 @@ void secrets_copy_format(const struct secrets_copy *copy, struct buf *content);
 /* Parses the content into a zeroed struct. Call secrets_copy_free() even after a failure. */
 [[nodiscard]] bool secrets_copy_parse(struct secrets_copy *copy, const struct buf *content);
 void secrets_copy_free(struct secrets_copy *copy); /* Leaves a zeroed struct. */
+/* Fills an open secrets directory as a backup would. On failure, it prints an error. */
+[[nodiscard]] bool secrets_copy_unpack(const struct disk *dir, const struct secrets_copy *copy);
 
 /* These two append the file or its content, and block like those of password_cipher.h. */
 [[nodiscard]] bool secrets_copy_encrypt(const struct buf *secret, const struct buf *content,
@@ -46,6 +49,8 @@ void secrets_copy_free(struct secrets_copy *copy); /* Leaves a zeroed struct. */
  * which a leaked password might open. On failure, it prints an error and returns false. */
 [[nodiscard]] bool secrets_copy_write(const struct disk *disk, const char *name,
                                       const struct buf *file);
+/* Deletes the file in that way from each disk in use. */
+void secrets_copy_delete_all(const struct membership *members, const char *name);
 
 /* Opens any of the machine's copies that has its latest cluster secret, into a zeroed struct. */
 [[nodiscard]] bool secrets_copy_open(const struct membership *members, const char *password,

@@ -22,6 +22,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/options/given.h"
+#include "tools/larder/server/security/secrets_archive.h"
 #include "tools/larder/server/security/secrets_copy.h"
 #include "tools/larder/terminal/output.h"
 
@@ -33,6 +34,12 @@
 const struct disk *secrets_home(const struct machine *machine)
 {
     return machine->secrets.path[0] ? &machine->secrets : directories_home(machine);
+}
+
+const char *secrets_dir_wanted(const struct machine *machine)
+{
+    return machine->memory.is_on ? machine->memory.dir.path
+                                 : machine->members->settings[SETTING_SECRETS_DIR];
 }
 
 const char *secrets_folder_of(const struct machine *machine, const struct disk *disk)
@@ -51,7 +58,8 @@ bool secrets_dir_load(struct machine *machine)
     struct disk *dir = &machine->secrets;
     memcpy(dir->path, machine->members->secrets_at, sizeof dir->path);
     dir->fd = machine->former_secrets.fd = -1;
-    if (access(dir->path, F_OK) && errno == ENOENT)
+    if (membership_has_secrets_in_memory(machine->members) ||
+        (access(dir->path, F_OK) && errno == ENOENT))
         return true;
 
     dir->fd = inspection_open(dir->path);
@@ -142,7 +150,8 @@ static bool check_own_files(const struct machine *machine)
                  {"oidc-client-secret-file", machine->sso.oidc.client_secret_file}};
 
     char former[FILE_PATH_SIZE], path[DISK_PATH_SIZE];
-    bool is_leaving = members->secrets_at[0] && strcmp(members->secrets_at, wanted) != 0;
+    bool is_leaving =
+        members->secrets_at[0] && strcmp(members->secrets_at, secrets_dir_wanted(machine)) != 0;
     (void)snprintf(former, sizeof former, "%s/security", members->secrets_at);
 
     for (size_t i = 0; i < countof(files); i++) {
@@ -206,7 +215,8 @@ static const char *find_obstacle(const struct membership *members, const char *d
     if (access(existing, W_OK) && strcmp(existing, members->secrets_at) != 0)
         return "this user cannot write there. Create it with this user as its owner. For the "
                "package's service, use /var/lib/larder/secrets";
-    if (is_in_memory(dir) && !is_in_memory(members->disks[0].path))
+    if (text_after_prefix(dir, MEMORY_DIR_OF_SECRETS) ||
+        (is_in_memory(dir) && !is_in_memory(members->disks[0].path)))
         return "it is in memory, so a reboot would lose the secrets. Give a directory on the "
                "system disk";
     if (!access(record, F_OK))
@@ -218,7 +228,7 @@ bool secrets_dir_check(const struct machine *machine)
 {
     const struct membership *members = machine->members;
     const char *dir = members->settings[SETTING_SECRETS_DIR];
-    if (!*dir && machine->is_new && machine->token.has_secrets_dir)
+    if (!*secrets_dir_wanted(machine) && machine->is_new && machine->token.has_secrets_dir)
         output_error("warning: the token's machine keeps the store's secrets off its data disks, "
                      "but this machine does not. To do the same, add --secrets-dir");
     if (*dir && !check_off_disks(members, "secrets-dir", dir))
@@ -349,7 +359,7 @@ static bool visit_files(struct source *source,
 
 bool secrets_dir_move(struct machine *machine)
 {
-    const char *wanted = machine->members->settings[SETTING_SECRETS_DIR];
+    const char *wanted = secrets_dir_wanted(machine);
     struct disk *dir = &machine->secrets;
 
     /* Note where the secrets are now, before `machine->secrets` changes to the wanted directory. */
@@ -363,7 +373,7 @@ bool secrets_dir_move(struct machine *machine)
         machine->former_secrets = *dir;
         dir->fd = -1;
     }
-    memcpy(dir->path, wanted, sizeof dir->path);
+    (void)snprintf(dir->path, sizeof dir->path, "%s", wanted);
 
     if (*wanted && dir->fd < 0) {
         if (!files_create_directory(wanted))
@@ -399,14 +409,17 @@ static size_t clear(const struct machine *machine, const struct disk *dir)
     return ok ? source.deleted : 0;
 }
 
-/* Deletes the encrypted copies, which nothing updates once the secrets are back on the disks. */
-static void drop_copies(const struct membership *members)
+/* Deletes the encrypted files that nothing updates once the secrets have left their directory. */
+static void drop_copies(const struct machine *machine)
 {
-    for (size_t i = 0; i < members->disk_count; i++) {
-        const struct disk *disk = &members->disks[i];
-        if (directories_uses(disk) && secrets_copy_write(disk, FORMER_COPY_FILE, NULL))
-            (void)secrets_copy_write(disk, COPY_FILE, NULL);
-    }
+    bool has_left_memory = machine->memory.dir.path[0] && !machine->memory.is_on;
+    bool is_on_disks = !machine->secrets.path[0];
+    if (has_left_memory)
+        secrets_archive_delete(machine->members);
+    if (has_left_memory || is_on_disks)
+        secrets_copy_delete_all(machine->members, FORMER_COPY_FILE);
+    if (is_on_disks)
+        secrets_copy_delete_all(machine->members, COPY_FILE);
 }
 
 /* Notes in the record that the disks' free space keeps the secrets that are about to leave them. */
@@ -450,8 +463,8 @@ void secrets_dir_finish(struct machine *machine)
     if (!directories_save(machine))
         return;
 
-    if (was_on && !is_on)
-        drop_copies(members);
+    if (was_on)
+        drop_copies(machine);
 
     size_t moved = clear(machine, &machine->former_secrets);
     if (moved)

@@ -5,6 +5,9 @@
  * The setting says where the secrets should be, and the record's `secrets_at` where they are. If
  * the two differ, a start copies the files, saves the record, and only then deletes the old files.
  * After a crash, the next start repeats these steps.
+ *
+ * Without the setting, the directory may be in memory (secrets_memory.h). The setting moves the
+ * secrets out of that directory in the same way.
  */
 #pragma once
 
@@ -15,14 +18,16 @@
 
 /* Returns the directory that has the secrets, which is the home disk by default. */
 const struct disk *secrets_home(const struct machine *machine);
-/* Returns the name of the folder in that directory whose files are in use. */
+/* Returns the directory that should have the secrets after this start, or "" for the data disks. */
+const char *secrets_dir_wanted(const struct machine *machine);
+/* Returns the name of the folder in secrets_home() whose files are in use. */
 const char *secrets_folder(const struct machine *machine);
 /* Returns the name of the folder in which a data disk has its ca.pem, and by default the rest. */
 const char *secrets_folder_of(const struct machine *machine, const struct disk *disk);
 
 /* A start calls the following functions in this order. */
 
-/* Opens the directory in the record, unless it is lost. */
+/* Opens the directory in the record, unless it is lost or in memory. */
 [[nodiscard]] bool secrets_dir_load(struct machine *machine);
 /* Checks that the setting can keep its promise. It writes nothing. */
 [[nodiscard]] bool secrets_dir_check(const struct machine *machine);

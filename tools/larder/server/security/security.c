@@ -429,6 +429,16 @@ static bool prepare_tls(struct machine *machine)
     return issue_certificate(machine);
 }
 
+void security_add_public_ca(const struct machine *machine, const struct disk *disk,
+                            struct buf *path)
+{
+    const char *ca = machine->paths.ca;
+    if (machine->memory.is_on && files_is_inside(ca, machine->secrets.path))
+        buf_addf(path, "%s/%s", disk->path, name_on(machine, disk, CA));
+    else
+        buf_adds(path, ca);
+}
+
 bool security_issues_certificates(const struct membership *members)
 {
     return members->tls && !members->settings[SETTING_TLS_CERT][0];
@@ -676,16 +686,21 @@ bool security_prepare(struct machine *machine)
         ok = prepare_files(machine, &last, is_first);
     token_free(&last);
 
-    if (ok) {
-        copy_keeper_begin(machine);
-        ring_file_note_replacement(machine);
-        directories_save(machine);
-        security_refresh(machine);
-        client_conf_write(machine);
-        backup_job_follow_secrets(machine);
-        secrets_dir_finish(machine);
-    }
-    return ok;
+    if (!ok)
+        return false;
+
+    secrets_memory_save(machine);
+    copy_keeper_begin(machine);
+    if (!secrets_memory_check_saved(machine))
+        return false;
+
+    ring_file_note_replacement(machine);
+    directories_save(machine);
+    security_refresh(machine);
+    client_conf_write(machine);
+    backup_job_follow_secrets(machine);
+    secrets_dir_finish(machine);
+    return true;
 }
 
 /* The operator's --tls-ca may get another CA while the store runs. The servers reload it
@@ -710,6 +725,7 @@ void security_refresh(struct machine *machine)
     follow_given_ca(machine);
     if (machine->members->secured)
         (void)write_token(machine);
+    secrets_memory_save(machine);
     copy_keeper_refresh(machine);
 
     /*
@@ -726,6 +742,7 @@ void security_refresh(struct machine *machine)
 void security_free(struct machine *machine)
 {
     secrets_dir_close(machine);
+    secrets_memory_close(&machine->memory);
     token_free(&machine->token);
     buf_free(&machine->token_text);
     access_keys_free(&machine->access_keys);

@@ -20,6 +20,10 @@
 /* Returns the operator's file with the CAs to trust: --tls-ca, or else --tls-cert if that is
  * self-signed. Returns NULL if there is no such file. The result points into `members`. */
 [[nodiscard]] char *security_given_ca(struct membership *members);
+/* Appends the path at which clients find the CAs to trust, if there is one. For a file in memory,
+ * that is its copy on `disk`. */
+void security_add_public_ca(const struct machine *machine, const struct disk *disk,
+                            struct buf *path);
 /* Creates the files that are missing, sets `machine->paths` and `machine->token`, and writes
  * DIR/client.conf. */
 [[nodiscard]] bool security_prepare(struct machine *machine);

@@ -146,7 +146,7 @@ static const struct setting_spec rows[] = {
                "will no longer read this file."},
     {"secrets-dir", OPTION_TEXT, "DIR",
      HELP("keep this machine's secrets in this directory on the system disk; see larder-secrets(7)",
-          "on the data disks"),
+          "on the data disks, encrypted if the store began with a strong root password"),
      PATH(SETTING_SECRETS_DIR), .memory = BY_DISKS,
      .effect =
          "The secrets will move back to the data disks, so that any lost disk opens the store."},
