@@ -217,11 +217,13 @@ static int configure(struct machine *machine)
     return ok ? NEXT_PHASE : EXIT_TROUBLE;
 }
 
-/* Checks the ports, the disks that are given up, and the store that a new machine joins. It needs
- * the addresses. That can take long, so it then checks that no disk was mounted meanwhile. */
+/* Checks the ports, the disks that are given up, the key ring, and the store that a new machine
+ * joins. It needs the addresses. That can take long, so it then checks that no disk was mounted
+ * meanwhile. */
 static int check_start(struct machine *machine)
 {
-    if (!addresses_check_ports(machine) || !giving_up_check(machine))
+    if (!addresses_check_ports(machine) || !giving_up_check(machine) ||
+        !ring_file_check_keys(machine))
         return EXIT_FAILED;
     if (machine->is_new && machine->members->joined &&
         (!join_contact_master(machine) || !ring_file_check_join(machine)))

@@ -19,6 +19,7 @@
 #include "common/store_key/key_ring.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/network/master_client.h"
 #include "tools/larder/server/processes/child.h"
@@ -181,20 +182,22 @@ static bool wrap(struct machine *machine, const struct buf *lines)
     return true;
 }
 
-static bool lacks_key(const struct machine *machine, const struct buf *lines)
+static bool lacks_key(const struct key_ring *keys, const struct buf *lines)
 {
     char id[STORE_KEY_ID_TEXT];
-    return key_ring_find_missing(machine->ring_file.keys, buf_text(lines), id);
+    return key_ring_find_missing(keys, buf_text(lines), id);
 }
 
 /* Looks for the missing keys in the disks' copies of the secrets. */
-static void rescue_keys(const struct machine *machine, const struct buf *lines)
+static void rescue_keys(const struct machine *machine, const struct buf *lines,
+                        struct key_ring *keys)
 {
     const struct membership *members = machine->members;
-    const struct root_key *root = &machine->root_key;
-    for (size_t i = 0; root->name && i < members->disk_count && lacks_key(machine, lines); i++)
-        (void)open_copies(machine->ring_file.keys, lines->data, &members->disks[i],
-                          buf_text(&root->secret));
+    const struct buf *passwords[] = {&machine->root_key.secret, &machine->memory.former_password};
+    for (size_t n = 0; n < countof(passwords); n++)
+        for (size_t i = 0; passwords[n]->len && i < members->disk_count && lacks_key(keys, lines);
+             i++)
+            (void)open_copies(keys, lines->data, &members->disks[i], buf_text(passwords[n]));
 }
 
 /* This start will replace each COPY_FILE, which a former password may still open one day. */
@@ -215,48 +218,79 @@ static bool keep_unopened_copies(const struct machine *machine)
     return true;
 }
 
+/* Appends the wrapped keys of all disks. */
+static void read_lines(const struct membership *members, struct buf *lines)
+{
+    for (size_t i = 0; i < members->disk_count; i++) {
+        SCOPED_BUF text = {};
+        if (directories_uses(&members->disks[i]) &&
+            files_read(&members->disks[i], RING_FILE, &text))
+            buf_addf(lines, "%s\n", buf_text(&text));
+    }
+}
+
+/* Adds every key that the machine can find to `keys`. `secret` is the cluster secret of this start,
+ * and `last_secret` that of the last one. Returns whether they or the previous secret open a line.
+ */
+static bool open_lines(const struct machine *machine, const struct buf *lines,
+                       const struct buf *secret, const struct buf *last_secret,
+                       struct key_ring *keys)
+{
+    SCOPED_BUF previous = {};
+    access_keys_read_previous_secret(machine, &previous);
+
+    size_t opened = open_with(keys, lines->data, secret);
+    opened += open_with(keys, lines->data, last_secret);
+    opened += open_with(keys, lines->data, &previous);
+    rescue_keys(machine, lines, keys);
+    return opened > 0;
+}
+
 /* Another machine may have the keys. After --allow-loss, the file has a key that the present secret
  * opens, so later starts need no option. */
-static bool may_do_without(const struct machine *machine, const struct buf *lines)
+bool ring_file_check_keys(const struct machine *machine)
 {
-    char id[STORE_KEY_ID_TEXT];
-    if (machine->options->allow_loss || addresses_has_other_volumes(machine->members) ||
-        !key_ring_find_missing(machine->ring_file.keys, buf_text(lines), id))
+    const struct membership *members = machine->members;
+    SCOPED_BUF lines = {}, secret = {};
+    read_lines(members, &lines);
+    if (!lines.len || machine->options->allow_loss || addresses_has_other_volumes(members))
         return true;
 
-    output_error(
-        "the store's encrypted objects need the key %s, which only a former cluster secret "
-        "opens. Restore the secrets with the root password, or give that secret with "
-        "--previous-secret FILE. To go on without those objects, start once with "
-        "--allow-loss; " SEE_MANUAL ", 'A key is missing'",
-        id);
-    return false;
+    struct token last = {};
+    stored_token_read(members, &last);
+    if (durable_read(AT_FDCWD, members->settings[SETTING_SECRET], &secret))
+        buf_assign(&secret, &machine->token.secret);
+
+    char id[STORE_KEY_ID_TEXT];
+    struct key_ring *keys = xcalloc(1, sizeof *keys);
+    bool ok = open_lines(machine, &lines, &secret, &last.secret, keys) ||
+              !key_ring_find_missing(keys, lines.data, id);
+    free(keys);
+    token_free(&last);
+
+    if (!ok)
+        output_error(
+            "the store's encrypted objects need the key %s, which only a former cluster secret "
+            "opens. Restore the secrets with the root password, or give that secret with "
+            "--previous-secret FILE. To go on without those objects, start once with "
+            "--allow-loss; " SEE_MANUAL ", 'A key is missing'",
+            id);
+    return ok;
 }
 
 bool ring_file_prepare(struct machine *machine, const struct buf *last_secret)
 {
     const struct membership *members = machine->members;
-    SCOPED_BUF lines = {}, previous = {};
-    for (size_t i = 0; i < members->disk_count; i++) {
-        SCOPED_BUF text = {};
-        if (directories_uses(&members->disks[i]) &&
-            files_read(&members->disks[i], RING_FILE, &text))
-            buf_addf(&lines, "%s\n", buf_text(&text));
-    }
+    SCOPED_BUF lines = {};
+    read_lines(members, &lines);
     if (!lines.len)
         return true;
 
     struct key_ring *keys = machine->ring_file.keys = xcalloc(1, sizeof *keys);
     machine->ring_file.was_found = true;
-    access_keys_read_previous_secret(machine, &previous);
-    size_t opened = open_with(keys, lines.data, &machine->token.secret);
-    opened += open_with(keys, lines.data, last_secret);
-    opened += open_with(keys, lines.data, &previous);
-    rescue_keys(machine, &lines);
-    if (!opened && !may_do_without(machine, &lines))
-        return false;
+    (void)open_lines(machine, &lines, &machine->token.secret, last_secret, keys);
 
-    bool has_all_keys = !lacks_key(machine, &lines);
+    bool has_all_keys = !lacks_key(keys, &lines);
     if (!has_all_keys && !keep_unopened_copies(machine))
         return false;
 

@@ -27,6 +27,8 @@ struct ring_file {
 [[nodiscard]] bool ring_file_check(const struct machine *machine);
 /* Refuses a new machine whose disks would expose the key of the store that it joins. */
 [[nodiscard]] bool ring_file_check_join(struct machine *machine);
+/* Refuses a start that cannot open the disks' ring. It writes nothing. */
+[[nodiscard]] bool ring_file_check_keys(const struct machine *machine);
 /* Opens the disks' ring, and wraps it with the present cluster secret. `last_secret` is that of the
  * last start, or empty. Call it before anything forgets that secret. */
 [[nodiscard]] bool ring_file_prepare(struct machine *machine, const struct buf *last_secret);
