@@ -16,6 +16,7 @@
 #include "tools/larder/commands/keys/key_file.h"
 #include "tools/larder/commands/keys/key_list.h"
 #include "tools/larder/commands/keys/key_policy.h"
+#include "tools/larder/commands/keys/key_root.h"
 #include "tools/larder/commands/keys/key_rotation.h"
 #include "tools/larder/commands/keys/key_show.h"
 #include "tools/larder/commands/keys/key_store.h"
@@ -37,9 +38,11 @@ static bool rotate_all(struct key_command *key)
     key_store_exchange_mirror(key);
     bool ok =
         key_rotation_run(key->client, key->keys_file, key->json, key_list_print, key, &key->why);
-    if (ok)
-        key_store_exchange_file(key);
-    return ok;
+    if (!ok)
+        return false;
+
+    key_store_exchange_file(key);
+    return key_root_await_copy(key);
 }
 
 static bool export_accounts(struct key_command *key)

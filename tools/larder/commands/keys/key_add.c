@@ -16,6 +16,7 @@
 #include "tools/larder/api/account_options.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/commands/keys/key_file.h"
+#include "tools/larder/commands/keys/key_root.h"
 #include "tools/larder/commands/keys/key_show.h"
 #include "tools/larder/commands/keys/key_store.h"
 #include "tools/larder/terminal/local_config.h"
@@ -226,5 +227,5 @@ bool key_add_run(struct key_command *key)
     }
 
     print_notes(key);
-    return !changes || key_store_check_is_everywhere(key);
+    return !changes || (key_store_check_is_everywhere(key) && key_root_await_copy(key));
 }
