@@ -5,8 +5,7 @@
  */
 #pragma once
 
-#define MEMORY_DIR_OF_SOCKETS "/dev/shm/larder-sockets."
-#define MEMORY_DIR_OF_SECRETS "/dev/shm/larder-secrets."
+#include "tools/larder/terminal/memory_paths.h"
 
 struct memory_dir {
     char path[40]; /* "" if there is no directory. */

@@ -13,7 +13,7 @@
 #include "common/base/text.h"
 #include "common/format/network/address.h"
 #include "tools/larder/server/failover/role.h"
-#include "tools/larder/server/memory_dir.h"
+#include "tools/larder/terminal/memory_paths.h"
 
 /* The values of the member "format". FORMAT is the newest; format_of() says when each applies. */
 enum { FIRST_FORMAT = 1, CLUSTER_FORMAT = 2, SECRETS_FORMAT = 3, FORMAT = 4, SLOT_MAX = 65535 };
