@@ -158,6 +158,56 @@ class BackupTest(StoreTest):
         self.shell("docker exec larder cmp /tmp/restored/photos/version /etc/debian_version")
 
 
+class SecretsTest(StoreTest):
+    """The containers have a read-only root, and only one volume."""
+
+    def check_restarts(self, prefix, command, url):
+        def run(password, *options):
+            return (f"docker run --name larder --hostname larder --read-only --cap-drop ALL "
+                    f"-v larder:/var/lib/larder -e {prefix}_ROOT_USER=app "
+                    f"-e {prefix}_ROOT_PASSWORD={password} {shlex.join(options)} larder {command}")
+
+        def start(password, *options):
+            self.shell(run(password, "-d", *options))
+            self.await_store()
+
+        def request(password, words):
+            return self.shell(f"docker exec larder curl -fsSk {SIGNED} -u app:{password} {words}")
+
+        def check_and_stop(password):
+            self.assertRegex(request(password, f"-i {url}/safe/note"), r"(?s)encryption: AES256.*hush-hush$")
+            self.stop()
+
+        first, changed = "the-first-root-password", "the-changed-root-password"
+        start(first)
+        request(first, f"-X PUT {url}/safe")
+        request(first, f"-X PUT -H 'x-amz-server-side-encryption: AES256' -d hush-hush {url}/safe/note")
+        check_and_stop(first)
+
+        search = f"grep -rlE 'hush-hush|{first}|PRIVATE KEY' /var/lib/larder"
+        self.run_script(f"docker run --rm --network none -v larder:/var/lib/larder larder {search}",
+                        exit_status=1)
+
+        # A changed variable needs the former password once.
+        refusal = self.run_script(run(changed, "--rm"), exit_status=2)
+        self.assertIn("start once with the former one in LARDER_FORMER_ROOT_PASSWORD", refusal.output)
+        start(changed, "-e", "LARDER_FORMER_ROOT_PASSWORD=" + first)
+
+        # After a rotation, both the outdated variable and the new password start the store.
+        rotation = "docker exec larder larder key add app --rotate --json"
+        rotated = json.loads(self.shell(rotation))["secret_key"]
+        self.stop()
+        for password in changed, rotated:
+            start(password)
+            check_and_stop(rotated)
+
+    def test_the_default_command_encrypts_and_never_locks_itself_out(self):
+        self.check_restarts("LARDER", "", "https://localhost:9000")
+
+    def test_minios_command_does_so_too(self):
+        self.check_restarts("MINIO", "server /var/lib/larder/store", "http://localhost:9000")
+
+
 class ImageTest(StoreTest):
     def test_kubernetes_can_tell_that_it_does_not_run_as_root(self):
         self.assertEqual(self.shell("docker image inspect -f '{{.Config.User}}' larder"), "900:900\n")
