@@ -115,10 +115,11 @@ class RemovedTest(FollowCase):
 
         self.assertEqual(self.files("copy:"), ["photos/a", "photos/churn/last"])
 
-    @needs_fuse("mkfs.exfat", "mount.exfat-fuse")
+    @needs_fuse("mkntfs", "lowntfs-3g")
     def test_the_stamp_ages_while_two_keys_share_a_file(self):
-        exfat = LoopDisk(self, ["mkfs.exfat"], ["mount.exfat-fuse"]).path
-        follower = self.follow_until_complete("store:photos", str(exfat))
+        # exfat-fuse would abort if a file were replaced while it is open under its other spelling.
+        disk = LoopDisk(self, ["mkntfs", "--fast"], ["lowntfs-3g", "-o", "ignore_case"]).path
+        follower = self.follow_until_complete("store:photos", str(disk))
 
         self.put_photo("A", b"upper")
         written_at = time.time()
@@ -129,5 +130,5 @@ class RemovedTest(FollowCase):
         # Deleting one key does not leave the other without its file.
         self.delete_photo("A")
         follower.wait_for_stamp(time.time())
-        self.assertEqual([file.read_bytes() for file in exfat.iterdir() if file.is_file()], [b"a"])
+        self.assertEqual([file.read_bytes() for file in disk.iterdir() if file.is_file()], [b"a"])
         follower.stop()
