@@ -3,7 +3,8 @@
  *
  * The import *closes* a new bucket with IMPORT_CLOSING_POLICY, so that no client takes an old
  * version for the current object. master/buckets/restoring.h decides who may still use the bucket.
- * The import replaces that policy when the history is complete.
+ * The import replaces that policy when the history is complete. Only a request with IMPORT_HEADER
+ * may do that.
  *
  * A PUT or DELETE with IMPORT_HEADER (import_stamp.h) may also have this header:
  *

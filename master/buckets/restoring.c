@@ -3,6 +3,7 @@
 #include "master/buckets/restoring.h"
 
 #include "common/base/text.h"
+#include "common/protocol/import_history.h"
 
 enum restoring_right restoring_right(const struct restoring_request *request)
 {
@@ -54,4 +55,9 @@ bool importing_refuses(const struct importing_request *request)
     bool uses_current_object = action == ACTION_GetObject || action == ACTION_GetObjectAttributes ||
                                action == ACTION_PutObject || action == ACTION_DeleteObject;
     return !request->is_admin || (uses_current_object && !request->is_marked);
+}
+
+bool importing_is_ended_by(const char *stored, const char *wanted)
+{
+    return wanted && import_policy_closes(stored) && !import_policy_closes(wanted);
 }

@@ -31,3 +31,6 @@ struct importing_request {
 /* Returns whether a bucket that an import has closed refuses the request. The usual rules apply to
  * any other request. */
 [[nodiscard]] bool importing_refuses(const struct importing_request *request);
+/* Returns whether a new policy would open a bucket that an import has closed. `stored` is NULL if
+ * the bucket has no policy. `wanted` is NULL to keep the policy, and "" to delete it. */
+[[nodiscard]] bool importing_is_ended_by(const char *stored, const char *wanted);

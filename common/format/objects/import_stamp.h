@@ -19,7 +19,9 @@
 #include "common/base/hashes/crc.h"
 
 #define IMPORT_HEADER "x-amz-larder-import"
-#define IMPORT_STAMP  "Larder-Import"
+/* The header's line for a request that needs no stamp. */
+#define IMPORT_MARK_LINE IMPORT_HEADER ": true\n"
+#define IMPORT_STAMP     "Larder-Import"
 
 /* The stamp of the delete marker with which a lifecycle rule hides an object that has a kept time
  * (modified_time.h). A later import then knows that no user has deleted the object. */

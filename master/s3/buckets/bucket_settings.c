@@ -17,10 +17,12 @@
 #include "common/base/text.h"
 #include "common/format/xml.h"
 #include "common/http/server/http_memory.h"
+#include "master/buckets/restoring.h"
 #include "master/context.h"
 #include "master/s3/buckets/buckets.h"
 #include "master/s3/buckets/guarded_change.h"
 #include "master/s3/checksums.h"
+#include "master/s3/importing.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 
@@ -139,6 +141,15 @@ static void respond(struct s3 *s3)
 
 void s3_change_settings(struct s3 *s3, const struct settings_change *change, int status)
 {
+    if (importing_is_ended_by(s3_settings(s3)->text[SETTING_POLICY],
+                              change->text[SETTING_POLICY]) &&
+        !s3_may_import(s3)) {
+        s3_refuse(s3, S3_InvalidBucketState,
+                  "The policy cannot change until 'larder import' has copied the bucket's history. "
+                  "If that command has ended, run it again");
+        return;
+    }
+
     s3->status = status;
     if (settings_change_stores(change) || (change->text[SETTING_POLICY] && s3_is_conditional(s3)))
         s3_change_guarded(s3, change, respond);

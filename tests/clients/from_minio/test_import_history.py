@@ -301,6 +301,44 @@ class Kills(HistoryTest):
         self.assert_same_history(*originals)
 
 
+class ClosedBucket(HistoryTest):
+    def setUp(self):
+        """The import is killed when /states/key has only its old version."""
+        super().setUp()
+        self.start()
+        self.create_versioned("/states")
+        self.give_history("/states/key", b"old", b"current")
+
+        def kill_after_upload(request):
+            response = relay.forward(request)
+            if request.method == "PUT" and request.path.startswith("/states/key"):
+                process.kill()
+                process.wait()
+            return response
+
+        relay = self.enterContext(HttpRelay(self.s3.host))
+        relay.respond = kill_after_upload
+        process = self.start_import("--endpoint", relay.url)
+        self.finish(process)
+        self.assertEqual(len(self.ids_of(self.s3, "/states/key")), 1)
+
+    def test_only_the_import_changes_the_policy(self):
+        public = json.dumps(policy(statement("Allow", "GetObject", "states/*", Principal="*"))).encode()
+
+        for response in self.s3.put("/states", public, policy=""), self.s3.delete("/states", policy=""):
+            self.assertIn(b"until 'larder import' has copied", self.expect(response, 409).body)
+        self.expect(self.s3.get("/states/key"), 403)
+
+        self.run_import()
+        self.assertEqual(self.s3.get("/states/key").body, b"current")
+        self.expect(self.s3.put("/states", public, policy=""), 204)
+
+    def test_an_admin_opens_it_without_the_source(self):
+        self.expect(self.s3.delete("/states", {"x-amz-larder-import": "true"}, policy=""), 204)
+
+        self.assertEqual(self.s3.get("/states/key").body, b"old")
+
+
 class Encryption(HistoryTest):
     def test_encrypted_objects_arrive_encrypted_or_only_with_consent(self):
         self.start(encrypts=False)

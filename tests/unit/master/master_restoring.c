@@ -5,6 +5,7 @@
  * replaces that policy in its last step. AS_USUAL means that the bucket's policy decides, as for
  * any other access key.
  */
+#include "common/protocol/import_history.h"
 #include "master/buckets/restoring.h"
 #include "master/objects/import_grant.h"
 #include "tests/unit/rows.h"
@@ -176,9 +177,7 @@ TEST(only_the_import_and_the_backup_use_the_objects_of_a_bucket_that_an_import_h
         {"an admin writes", {.action = ACTION_PutObject, .is_admin = true}, true},
         {"an admin deletes", {.action = ACTION_DeleteObject, .is_admin = true}, true},
         {"an admin lists", {.action = ACTION_ListBucketVersions, .is_admin = true}, false},
-        {"an admin opens the bucket",
-         {.action = ACTION_DeleteBucketPolicy, .is_admin = true},
-         false},
+        {"an admin reads the policy", {.action = ACTION_GetBucketPolicy, .is_admin = true}, false},
         {"the import writes",
          {.action = ACTION_PutObject, .is_admin = true, .is_marked = true},
          false},
@@ -187,6 +186,24 @@ TEST(only_the_import_and_the_backup_use_the_objects_of_a_bucket_that_an_import_h
 
     FOR_EACH (row, rows)
         ck_row(importing_refuses(&row->request) == row->is_refused);
+}
+
+TEST(any_other_policy_would_open_a_bucket_that_an_import_has_closed)
+{
+    static const struct {
+        const char *name, *stored, *wanted;
+        bool opens;
+    } rows[] = {
+        {"another policy", IMPORT_CLOSING_POLICY, "{}", true},
+        {"a deletion", IMPORT_CLOSING_POLICY, "", true},
+        {"the same policy", IMPORT_CLOSING_POLICY, IMPORT_CLOSING_POLICY, false},
+        {"another setting", IMPORT_CLOSING_POLICY, NULL, false},
+        {"an open bucket", "{}", "", false},
+        {"a bucket without a policy", NULL, "{}", false},
+    };
+
+    FOR_EACH (row, rows)
+        ck_row(importing_is_ended_by(row->stored, row->wanted) == row->opens);
 }
 
 int main(void)

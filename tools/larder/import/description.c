@@ -203,13 +203,12 @@ uint64_t description_origin(const struct remote *remote)
 bool description_fetch(struct description *object, struct remote *remote, struct object_name name,
                        struct buf *body)
 {
-    const struct remote_request request = {.method = body ? "GET" : "HEAD",
-                                           .bucket = name.bucket,
-                                           .key = name.key,
-                                           .version = name.version,
-                                           .headers = remote->endpoint.is_source
-                                                          ? CHECKSUM "mode: ENABLED\n"
-                                                          : IMPORT_HEADER ": true\n"};
+    const struct remote_request request = {
+        .method = body ? "GET" : "HEAD",
+        .bucket = name.bucket,
+        .key = name.key,
+        .version = name.version,
+        .headers = remote->endpoint.is_source ? CHECKSUM "mode: ENABLED\n" : IMPORT_MARK_LINE};
     object->origin = description_origin(remote);
 
     bool exists = remote_send(remote, &request);

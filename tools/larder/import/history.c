@@ -4,6 +4,7 @@
 
 #include <inttypes.h>
 
+#include "common/format/objects/import_stamp.h"
 #include "common/protocol/import_history.h"
 #include "tools/larder/import/description.h"
 
@@ -70,14 +71,14 @@ bool history_choose(struct import_job *job)
     return true;
 }
 
-/* A policy that somebody has set during the import must stay, because it may have a Deny. */
+/* A policy that another import has set meanwhile must stay, because it may have a Deny. */
 static bool remove_closing_policy(struct remote *larder, const char *bucket)
 {
     if (!remote_get(larder, bucket, NULL, "policy="))
         return remote_lacks_setting(larder);
 
     const struct remote_request request = {
-        .method = "DELETE", .bucket = bucket, .query = "policy="};
+        .method = "DELETE", .bucket = bucket, .query = "policy=", .headers = IMPORT_MARK_LINE};
     return !import_policy_closes(buf_text(&larder->body)) || remote_send(larder, &request);
 }
 

@@ -596,7 +596,7 @@ static struct remote *try_destroy(struct import_job *job, struct pair *pair)
     SCOPED_BUF lines = {};
     pair->copy.exists = !copy->is_marker;
     memcpy(pair->copy.etag, pair->entry->etag, sizeof pair->copy.etag);
-    buf_adds(&lines, IMPORT_HEADER ": true\n");
+    buf_adds(&lines, IMPORT_MARK_LINE);
 
     const struct remote_request request = {.method = "DELETE",
                                            .bucket = job->bucket,

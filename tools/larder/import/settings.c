@@ -12,6 +12,7 @@
 #include "common/base/json.h"
 #include "common/base/lock.h"
 #include "common/format/network/url.h"
+#include "common/format/objects/import_stamp.h"
 #include "common/format/xml.h"
 #include "common/protocol/import_history.h"
 #include "tools/larder/import/bucket.h"
@@ -456,6 +457,11 @@ static bool is_beyond_store(const struct import *import, const struct setting *s
            (import->encryption == ENCRYPTION_IGNORED || import->encryption == ENCRYPTION_REFUSED);
 }
 
+static bool opens_bucket(const struct import_job *job, const struct setting *setting)
+{
+    return !setting->root && job->is_closed;
+}
+
 /*
  * Gives larder's bucket the source's setting, or reports why it does not. Returns false only after
  * an error.
@@ -463,8 +469,12 @@ static bool is_beyond_store(const struct import *import, const struct setting *s
 static bool apply(struct import_job *job, const struct setting *setting, const struct buf *wanted,
                   const struct buf *present)
 {
-    const struct remote_request request = {
-        .method = "PUT", .bucket = job->bucket, .query = setting->query, .body = wanted};
+    const struct remote_request request = {.method = "PUT",
+                                           .bucket = job->bucket,
+                                           .query = setting->query,
+                                           .headers =
+                                               opens_bucket(job, setting) ? IMPORT_MARK_LINE : NULL,
+                                           .body = wanted};
     if (present->len && import_digest(present) == import_digest(wanted)) {
         import_remember(job->import, place_of(setting), wanted, present);
         note(job, setting);
@@ -548,8 +558,8 @@ static enum import_phase phase_of(const struct import_job *job, const struct set
 {
     /* Lifecycle rules could expire old objects before the listings have been compared. */
     bool is_late = setting->treatment == LATE || setting->adapt == adapt_lifecycle;
-    bool opens_bucket = !setting->root && job->is_closed;
-    return is_late || opens_bucket || denies(setting, document) ? AFTER_OBJECTS : BEFORE_OBJECTS;
+    return is_late || opens_bucket(job, setting) || denies(setting, document) ? AFTER_OBJECTS
+                                                                              : BEFORE_OBJECTS;
 }
 
 static bool copy_setting(struct import_job *job, const struct setting *setting,
