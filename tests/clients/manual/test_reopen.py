@@ -239,6 +239,24 @@ class Reopen(SecretsTest):
                 refuses {WRONG_PASSWORD} {INIT} <~/former
                 {REOPEN}"""))
 
+    def test_the_package_takes_over_disks_whose_secrets_were_in_memory(self):
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                openssl rand -hex 20 >~/recorded
+                install -d -o larder -g larder /mnt/disk{{1,2}}/larder
+                LARDER_ROOT_USER=owner LARDER_ROOT_PASSWORD=$(cat ~/recorded) \\
+                    setpriv --reuid larder --regid larder --clear-groups \\
+                    larder server --listen 0.0.0.0 --advertise store1 /mnt/disk{{1,2}}/larder >~/log 2>&1 &
+                await 'grep "Try it" ~/log'
+                (export LARDER_STORE=/mnt/disk1/larder; {ENCRYPT})
+                kill $!
+                wait
+
+                {REOPEN}
+                {DECRYPTS}
+                test -e $SECURITY/token -a ! -e /mnt/disk1/larder/secrets-dir.enc"""))
+
     def test_every_machine_of_a_store_that_encrypts_has_a_copy(self):
         self.run_isolated(
             self.used_store(),

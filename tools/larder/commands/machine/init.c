@@ -118,10 +118,12 @@ static const char *as_line(const char *value)
 static struct standards standards_for_reopening(const struct reopening *reopening)
 {
     const struct membership *members = reopening->survey.members;
+    const char *secrets_dir =
+        membership_has_secrets_in_memory(members) ? SERVICE_SECRETS_DIR : members->secrets_at;
     return (struct standards){.listen = as_line(members->settings[SETTING_LISTEN]),
                               .advertise = as_line(members->settings[SETTING_ADVERTISE]),
                               .root_user = as_line(buf_text(&reopening->copy.root_user)),
-                              .secrets_dir = as_line(members->secrets_at)};
+                              .secrets_dir = as_line(secrets_dir)};
 }
 
 /* Adds the missing lines to the text of server.conf. */

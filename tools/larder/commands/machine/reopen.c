@@ -137,6 +137,10 @@ static bool restore_directory(const struct job *job, const struct reopening *reo
     /* systemd creates this directory only at the service's first start. */
     if (access(SERVICE_STATE_DIR, F_OK) && !new_directory_create(&job->service, SERVICE_STATE_DIR))
         return false;
+
+    /* The start opens such secrets itself, and moves them to the service's directory. */
+    if (membership_has_secrets_in_memory(members))
+        return true;
     if (!files_create_directory(members->secrets_at))
         return false;
 

@@ -120,18 +120,20 @@ static void edit_conf(struct job *job, const struct contact *contact)
     }
 
     /* `larder join` keeps a new machine's secrets off its data disks. They stay where they were on
-     * a member, and on a machine that replaces all its disks and has recalled its own token. */
-    bool has_usual_dir = job->survey.members
-                             ? strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0
-                             : job->options.token || token->has_secrets_dir;
+     * a member, unless that was in memory, and on a machine that replaces all its disks and has
+     * recalled its own token. */
+    const struct membership *members = job->survey.members;
+    bool has_usual_dir = members ? strcmp(members->secrets_at, SERVICE_SECRETS_DIR) == 0 ||
+                                       membership_has_secrets_in_memory(members)
+                                 : job->options.token || token->has_secrets_dir;
     if (has_usual_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
         conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
 
-    if (job->survey.members && lists_directories) {
+    if (members && lists_directories) {
         restore_address(job, SETTING_LISTEN);
         restore_address(job, SETTING_ADVERTISE);
     }
-    if (job->survey.members)
+    if (members)
         return;
 
     conf_edit_remove(text, "without", NULL);
