@@ -21,15 +21,16 @@ bool encrypted_disks_check_variables(const struct machine *machine)
     const char *value = machine->options->variables[MINIO_KMS_AUTO_ENCRYPTION];
     if (value && variables_switch(value) == OPTION_UNSET)
         output_error("MINIO_KMS_AUTO_ENCRYPTION is ignored, because it is neither 'on' nor 'off'. "
-                     "larder does NOT encrypt objects; see " MANUAL);
+                     "larder does NOT encrypt all buckets automatically; see " MANUAL);
 
     if (variables_switch(value) != OPTION_ON || encrypted_disks_are_declared(machine))
         return true;
 
     bool creates_store = machine->is_new && !machine->token.store[0];
-    output_error("%s: MINIO_KMS_AUTO_ENCRYPTION is on, but larder does NOT encrypt objects. Either "
-                 "encrypt the disks and " DECLARE ", or remove MINIO_KMS_AUTO_ENCRYPTION to store "
-                 "the objects unencrypted. See " MANUAL,
+    output_error("%s: MINIO_KMS_AUTO_ENCRYPTION is on, but larder does NOT encrypt all buckets "
+                 "automatically. Either encrypt the disks and " DECLARE
+                 ", or remove MINIO_KMS_AUTO_ENCRYPTION, and run 'larder bucket NAME --encrypt on' "
+                 "for each bucket. See " MANUAL,
                  creates_store ? "cannot create the store" : "warning");
     return !creates_store;
 }

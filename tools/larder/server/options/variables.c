@@ -109,7 +109,7 @@ static const char *advice_for(const char *name)
         {"MINIO_*ADDRESS", "the command line sets the addresses"},
         {"MINIO_VOLUMES", "the command line names the directories"},
         {"MINIO_*REGION*", "larder accepts any region"},
-        {"MINIO_KMS_*", "larder does NOT encrypt objects. See larder-encryption(7)"},
+        {"MINIO_KMS_*", "larder does NOT encrypt with a KMS. See larder-encryption(7)"},
         {"MINIO_IDENTITY_*",
          "larder supports only access keys and OpenID Connect. See larder-sso(7)"},
         {"MINIO_STORAGE_CLASS_*", "use --erasure; see larder-erasure(7)"},
