@@ -162,7 +162,7 @@ static const struct option_spec specs[] = {
      "address, with the port of --s3)"},
     {"client-keys", 0, OPTION_FLAG, &parsed.client_keys, 0, 0, NULL, NULL,
      "let S3 clients encrypt objects with their own keys (SSE-C) (default: off)"},
-    {"store-key", 0, OPTION_FLAG, &parsed.store_key, 0, 0, NULL, NULL,
+    {"store-key", 0, OPTION_SWITCH, &parsed.store_key, 0, 0, NULL, NULL,
      "encrypt with a key that follows from --secret, which must be on no data disk (default: only "
      "under 'larder server', if that is safe)"},
     {"key-ring", 0, OPTION_TEXT, &parsed.key_ring, 0, 0, NULL, "FILE",
@@ -574,7 +574,7 @@ static bool finish_config(struct config *config)
     if (!secret_setup(config->secret, secret_error) ||
         !secret_setup_previous(config->previous_secret, secret_error))
         return usage_error(secret_error);
-    if (config->store_key && (!config->credentials || !config->secret))
+    if (config->store_key == OPTION_ON && (!config->credentials || !config->secret))
         return usage_error("--store-key needs --credentials FILE and --secret FILE");
     if (!load_store_keys(config))
         return usage_error("--key-ring needs a readable file, and its secret in --secret FILE");

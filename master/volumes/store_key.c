@@ -32,7 +32,7 @@ static const char *const machine_obstacles[] = {
 static enum key_use examine_machines(const struct master *master, struct buf *why)
 {
     static _Atomic uint64_t valid_until_ms;
-    if (master->config->store_key || loop_now_ms() < valid_until_ms)
+    if (master->config->store_key == OPTION_ON || loop_now_ms() < valid_until_ms)
         return KEY_USE_POSSIBLE;
 
     SCOPED_BUF text = {};
@@ -75,6 +75,10 @@ enum key_use store_key_examine(const struct master *master, struct buf *why)
     if (use != KEY_USE_POSSIBLE)
         return use;
 
+    if (master->config->store_key == OPTION_OFF) {
+        buf_addf(why, "the master's machine %s", machine_obstacles[SECRETS_EXPOSED]);
+        return KEY_USE_IMPOSSIBLE;
+    }
     if (master->root_password == BACKUP_KEYS_UNKNOWN) {
         buf_adds(why, "the master cannot read the store's access keys yet");
         return KEY_USE_UNKNOWN;

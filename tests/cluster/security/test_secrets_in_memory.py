@@ -6,6 +6,7 @@ import base64
 import pathlib
 import shutil
 import signal
+import tempfile
 
 from command_runner import ANY
 from offsite_drill import Host, new_directory
@@ -22,6 +23,11 @@ CONTENT = b"the content of an encrypted object"
 
 def secrets_directory(machine):
     return pathlib.Path(machine.settings["accounts"]).parent.parent
+
+
+def block_writes(path):
+    """Puts a directory where larder would write the file's next content."""
+    path.with_name(path.name + ".new").mkdir()
 
 
 class MemoryTest(ServerTest):
@@ -122,6 +128,76 @@ class OneMachine(MemoryTest):
         store.env = VARIABLES
         self.assert_refused(store, ["a", "b"], "does not open the store's secrets", status=2)
 
+    def test_a_disk_that_cannot_be_written_does_not_hold_up_a_rotation(self):
+        store = self.start_store()
+        block_writes(store / "b/secrets.enc.former")
+
+        self.rotate_root()
+
+        store.stop(signal.SIGKILL)
+        store.env = WITH_NEW_PASSWORD
+        store.start("a", "b")
+        self.assert_decrypts(store, NEW_PASSWORD)
+
+    def test_a_new_password_that_no_disk_can_save_is_refused(self):
+        store = self.start_store()
+        store.stop()
+        for path in store.top.glob("*/secrets*.enc"):
+            block_writes(path)
+
+        store.env = WITH_NEW_PASSWORD + WITH_FORMER_PASSWORD
+        self.assertIn("put the former password back", store.run("a", "b", status=1))
+
+        store.env = VARIABLES
+        store.start("a", "b")
+        self.assert_decrypts(store)
+
+    def test_after_a_leak_the_former_password_opens_no_disk(self):
+        store = self.start_store()
+        write_secret(store)
+        store.restart("a", "b", "--secret", "secret")
+
+        store.run_larder("key", "rotate-all", self.file_in_memory())
+
+        self.assertEqual(list(store.top.glob("*/secrets.enc.former")), [])
+        store.restart("a", "b")  # The cluster secret opens the disks.
+        store.stop()
+        (store / "secret").unlink()
+        self.assert_refused(store, ["a", "b"], "does not open the store's secrets", status=2)
+
+    def file_in_memory(self):
+        return self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")) + "/new-keys"
+
+    def test_new_secret_keys_are_not_written_beside_the_data(self):
+        disk = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
+        store = self.local_machine()
+        store.start(disk / "store", env=VARIABLES)
+
+        refusal = store.run_larder("key", "rotate-all", disk / "new-keys", exit_status=1)
+
+        self.assertIn("is on the store's data disk", refusal.stderr)
+        self.assertFalse((disk / "new-keys").exists())
+        store.stop()
+
+    def test_a_password_in_a_data_directory_is_refused(self):
+        store = self.start_store()
+        store.stop()
+        store.env = ["LARDER_ROOT_USER=" + ROOT[0], "LARDER_ROOT_PASSWORD_FILE=b/password"]
+        (store / "b/password").write_text(ROOT[1])
+        self.assert_refused(store, ["a", "b"], "b/password is in a data directory", status=2)
+
+    def test_a_start_with_only_a_token_survives_its_own_restart(self):
+        store = self.start_store()
+        shutil.copy(secrets_directory(store) / "security/token", store / "token")
+        store.stop()
+        store.env = []
+        store.start("a", "b", "--token", "token")
+
+        shutil.rmtree(secrets_directory(store))
+
+        store.await_banner(count=2)
+        self.assert_decrypts(store)
+
     def test_a_lost_password_loses_only_what_the_message_names(self):
         store = self.start_store()
         self.fill(store, plain := {"/plain/object": b"plain"})
@@ -170,6 +246,21 @@ class OneMachine(MemoryTest):
         self.assertEqual(in_force(store / "a"), secrets)
         self.assertEqual(list(store.top.glob("*/secrets-dir.enc")), [])
         self.assert_decrypts(store)
+
+    def test_secrets_that_have_touched_the_disks_do_not_encrypt(self):
+        store = self.local_machine()
+        store.env = VARIABLES
+        store.start("a")
+        store.stop()
+
+        # The move fails after it has copied some of the files.
+        block_writes(store / "a/security/token")
+        self.assertIn("they remain in secrets-dir.enc", store.run("a", ON_DISKS, status=1))
+        (store / "a/security/token.new").rmdir()
+        store.start("a")
+
+        refusal = store.run_larder("bucket", "safe", "--create", "--encrypt", exit_status=1)
+        self.assertIn("has had the store's present secrets on its data disks", refusal.stderr)
 
     def test_the_secrets_of_a_store_that_has_encrypted_nothing_move_to_the_disks(self):
         store = self.local_machine()
@@ -254,3 +345,22 @@ class SeveralMachines(MemoryTest, OrchestratedTest):
         last.await_banner()
         self.assert_decrypts(last, NEW_PASSWORD)
         self.assertEqual(private_files(*(machine / "a" for machine in machines)), [])
+
+    def test_a_token_brings_back_a_machine_that_has_missed_a_replacement_and_lost_its_password(self):
+        machines = self.new_pods(3)
+        for machine in machines:
+            machine.env = VARIABLES
+        first, second, last = self.install(machines)
+        first.settle()
+        self.store_encrypted(first)
+        last.stop()
+
+        write_secret(*machines)
+        self.restart_all([first, second])
+        last.env = WITH_NEW_PASSWORD
+        shutil.copy(secrets_directory(first) / "security/token", last / "token")
+        last.options += ["--token", "token"]
+        self.install([last])
+
+        self.assertIn("it replaces the machine's secrets", last.output())
+        self.assert_decrypts(last, NEW_PASSWORD)

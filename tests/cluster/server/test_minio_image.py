@@ -164,6 +164,7 @@ class InitialBucketTest(ServerTest):
         # Nor does a rebuild of the index.
         self.store.stop()
         shutil.rmtree(self.store / "a/index")
+        self.store.env = ROOT_USER
         self.store.run("a", "--setup-only", "--replace", "a")
         start()
         self.assertEqual(public_access(), {"upload": ["write"], "public": ["list", "read"]})

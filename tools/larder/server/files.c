@@ -6,10 +6,12 @@
 #include <ftw.h>
 #include <inttypes.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/buf.h"
@@ -230,6 +232,12 @@ const char *files_make_absolute(const char *typed, bool resolve, char path[DISK_
     if (!why)
         (void)snprintf(path, DISK_PATH_SIZE, "%s", full.len ? buf_text(&full) : "/");
     return why;
+}
+
+bool files_is_in_memory(const char *path)
+{
+    struct statfs system;
+    return !statfs(path, &system) && system.f_type == TMPFS_MAGIC;
 }
 
 bool files_is_inside(const char *path, const char *top)

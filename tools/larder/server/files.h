@@ -39,6 +39,8 @@ void files_remove_generated(const struct disk *disk, const char *name, const cha
 [[nodiscard]] bool files_are_same(int fd, const char *name, int other_fd, const char *other_name);
 /* Returns whether the file exists, and the other file is older or missing. */
 [[nodiscard]] bool files_is_newer(const char *path, const char *other);
+/* Returns whether the file or directory exists, and is in a tmpfs. */
+[[nodiscard]] bool files_is_in_memory(const char *path);
 
 /* Returns whether `path` is the directory `top`, or is below it. It compares only the texts, and
  * returns false unless both paths are absolute. */

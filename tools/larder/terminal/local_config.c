@@ -536,6 +536,15 @@ const char *local_config_s3(void)
     return text_or_null(&s3);
 }
 
+bool local_config_has_secrets_in_memory(void)
+{
+    const char *const paths[] = {local_config_secret(), local_config_accounts()};
+    for (size_t i = 0; i < countof(paths); i++)
+        if (paths[i] && text_after_prefix(paths[i], MEMORY_DIR_OF_SECRETS))
+            return true;
+    return false;
+}
+
 bool local_config_is_locked(const char *path)
 {
     return text_after_prefix(path, MEMORY_DIR_OF_SECRETS) && read_error(path) == ENOENT;

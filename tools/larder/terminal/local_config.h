@@ -50,10 +50,12 @@ const char *local_config_disk(void);
 /* Returns the URL of the S3 endpoint, which only client.conf has. */
 const char *local_config_s3(void);
 
+/* Returns whether the store keeps its secrets in memory (server/security/secrets_memory.h). */
+bool local_config_has_secrets_in_memory(void);
+
 #define LOCAL_CONFIG_LOCKED                                                                        \
     "This machine's secrets are encrypted while 'larder server' is stopped. Start it, and run "    \
-    "the "                                                                                         \
-    "command in the same container or on the same host"
+    "the command in the same container or on the same host"
 /* Returns whether the file is missing for that reason. */
 bool local_config_is_locked(const char *path);
 

@@ -29,7 +29,9 @@
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/offsite/renewal.h"
 #include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/terminal/access_key.h"
+#include "tools/larder/terminal/local_config.h"
 #include "tools/larder/terminal/output.h"
 
 #define HEADING "# ACCESS-KEY SECRET-KEY, from 'larder key rotate-all'\n"
@@ -68,6 +70,16 @@ static bool is_data_directory(const char *dir)
            has_entry(dir, ".larder/id") || (has_entry(dir, "CURRENT") && has_entry(dir, "LOCK"));
 }
 
+/* A machine with its secrets in memory may have no system disk. In a container, even the home
+ * directory is on the data volume. */
+static bool may_be_on_data_disk(const char *dir)
+{
+    const char *disk = local_config_disk();
+    struct stat own, data;
+    return local_config_has_secrets_in_memory() && !files_is_in_memory(dir) && disk &&
+           !stat(dir, &own) && !stat(disk, &data) && own.st_dev == data.st_dev;
+}
+
 /* Checks that the path can name a regular file, and that it is outside any data directory. */
 static bool check_path(const char *path, struct buf *why)
 {
@@ -82,6 +94,14 @@ static bool check_path(const char *path, struct buf *why)
     (void)snprintf(copy, sizeof copy, "%s", path);
     if (!realpath(dirname(copy), dir)) {
         buf_addf(why, "cannot write %s: %s", path, strerror(errno));
+        return false;
+    }
+
+    if (may_be_on_data_disk(dir)) {
+        buf_addf(why,
+                 "%s is on the store's data disk, which must not reveal a secret key. Name a file "
+                 "in memory, such as /dev/shm/new-keys, and copy it to a safe place at once",
+                 path);
         return false;
     }
 

@@ -148,19 +148,29 @@ static bool update_disk(const struct machine *machine, const struct disk *disk,
     return secrets_copy_write(disk, update->name, &update->file);
 }
 
-/* Gives the file `name` on each disk in use the content, and returns whether all of them have it.
+/*
+ * Gives each disk in use a copy that `password` opens, and returns whether all of them have it. If
+ * `former` is not NULL, a disk first gets a second copy with that password, so that `former` opens
+ * one of its files at every moment.
  */
-static bool update_disks(const struct machine *machine, const char *name,
-                         const struct buf *password, const struct buf *content)
+static bool update_disks(const struct machine *machine, const struct buf *content,
+                         const struct buf *password, const struct buf *former)
 {
-    struct update update = {.name = name,
+    struct update update = {.name = COPY_FILE,
                             .password = buf_text(password),
                             .content = *content,
                             .has_new_password = true};
+    struct update second = {
+        .name = FORMER_COPY_FILE, .password = former ? buf_text(former) : "", .content = *content};
+
     bool ok = true;
     for (size_t i = 0; i < machine->members->disk_count; i++) {
         const struct disk *disk = &machine->members->disks[i];
-        if (directories_uses(disk) && !update_disk(machine, disk, &update))
+        if (!directories_uses(disk))
+            continue;
+
+        bool keeps_former = !former || update_disk(machine, disk, &second);
+        if (!keeps_former || !update_disk(machine, disk, &update))
             ok = false;
     }
 
@@ -169,11 +179,12 @@ static bool update_disks(const struct machine *machine, const char *name,
         output_error("warning: a data disk lacks the current encrypted copy of the secrets, so it "
                      "may be unable to restore %s. Check that disk",
                      is_in_memory ? "them" : "a lost system disk");
-    else if (update.has_new_password && !machine->options->setup_only && !strcmp(name, COPY_FILE))
+    else if (update.has_new_password && !machine->options->setup_only)
         output_error("the present root password opens the copy of the secrets on the data disks. "
                      "Record it outside this machine, because you need it %s",
                      is_in_memory ? "to start the store" : "if the system disk fails");
     buf_free(&update.file);
+    buf_free(&second.file);
     return ok;
 }
 
@@ -186,7 +197,7 @@ static bool update_for_secrets_dir(const struct machine *machine, const struct b
 {
     const struct buf *password = &machine->copy_keeper.root_password;
     if (!machine->ring_file.keys || is_strong(password))
-        return update_disks(machine, COPY_FILE, password, content);
+        return update_disks(machine, content, password, NULL);
 
     output_error("warning: the root password is too short to protect the key of the store's "
                  "encrypted objects, so the data disks' copy of the secrets keeps the former "
@@ -195,23 +206,22 @@ static bool update_for_secrets_dir(const struct machine *machine, const struct b
     return false;
 }
 
-/* In this order, the given password opens one of each disk's files at every moment. */
+/* A password that the store has replaced may have leaked, so it opens a copy only if the next start
+ * has no other way. */
 static bool update_for_memory(const struct machine *machine, const struct buf *content)
 {
     const struct buf *given = secrets_memory_password(machine);
     const struct buf *stored = &machine->copy_keeper.root_password;
     const struct buf *password = is_strong(stored) ? stored : given;
-    bool is_given_outdated = given->len && !buf_equal(given, password);
     if (!password->len)
         return false;
 
-    if (is_given_outdated && !update_disks(machine, FORMER_COPY_FILE, given, content))
-        return false;
-    if (!update_disks(machine, COPY_FILE, password, content))
-        return false;
-    if (!is_given_outdated)
+    bool keeps_given =
+        given->len && !buf_equal(given, password) && secrets_memory_needs_password(machine);
+    bool ok = update_disks(machine, content, password, keeps_given ? given : NULL);
+    if (ok && !keeps_given)
         secrets_copy_delete_all(machine->members, FORMER_COPY_FILE);
-    return true;
+    return ok;
 }
 
 /* Writes the copies, and remembers what the disks then have. */

@@ -308,6 +308,10 @@ void ring_file_add_options(const struct machine *machine, struct child *child)
     const struct disk *disk = directories_home(machine);
     if (machine->ring_file.was_found && disk && files_read(disk, RING_FILE, &text))
         child_add(child, "--key-ring=%s/" RING_FILE, disk->path);
+
+    /* The master serves clients before the roster tells it about the exposure. */
+    if (is_exposed(machine))
+        child_add(child, "--no-store-key");
 }
 
 /* --- The store --- */

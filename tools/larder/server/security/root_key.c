@@ -170,6 +170,7 @@ static bool read_key(const struct server_options *options, const struct variable
     const char *file = options->root_password_file;
     const char *origin = file ? PASSWORD_FILE : origin_of(options->variables, set->password);
     key->secret_origin = origin;
+    key->secret_file = file ? file : options->variables[set->password.file];
     if (!read_name(options, set, key))
         return false;
 

@@ -33,6 +33,7 @@ struct root_key {
     const char *name;          /* NULL if this start was given no root key. */
     const char *origin;        /* The option or variable that gave the name. */
     const char *secret_origin; /* The one that gave the secret key. */
+    const char *secret_file;   /* The file that it names, or NULL. */
     char name_text[512]; /* The name from a variable. One that fills this is too long anyway. */
     struct buf secret;
     struct root_key_outcome outcome; /* What the edits have done, until it is reported. */

@@ -5,12 +5,10 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
-#include <linux/magic.h>
 #include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/files/file_advice.h"
@@ -169,13 +167,31 @@ static bool check_own_files(const struct machine *machine)
     return true;
 }
 
+/* Refuses a file with the root password or a cluster secret in a data directory. */
+static bool check_opening_files(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const char *paths[] = {machine->root_key.secret_file, members->settings[SETTING_SECRET],
+                           machine->options->previous_secret, machine->options->token};
+
+    for (size_t i = 0; i < countof(paths); i++)
+        for (size_t n = 0; paths[i] && *paths[i] && n < members->disk_count; n++)
+            if (is_inside(paths[i], members->disks[n].path) && !access(paths[i], F_OK)) {
+                output_error("%s is in a data directory, so that disk would reveal the store's "
+                             "secrets. Move the file to the system disk, or mount it into the "
+                             "container",
+                             paths[i]);
+                return false;
+            }
+    return true;
+}
+
 static bool is_in_memory(const char *path)
 {
     char existing[DISK_PATH_SIZE];
     struct stat info;
-    struct statfs system;
     find_existing(path, existing, &info);
-    return !statfs(existing, &system) && system.f_type == TMPFS_MAGIC;
+    return files_is_in_memory(existing);
 }
 
 /* Returns why the secrets that the directory already has are in the way, or NULL. Using it would
@@ -244,7 +260,8 @@ bool secrets_dir_check(const struct machine *machine)
         return false;
     }
 
-    return check_own_files(machine);
+    return check_own_files(machine) &&
+           (!*secrets_dir_wanted(machine) || check_opening_files(machine));
 }
 
 /* --- Moving --- */
@@ -357,6 +374,17 @@ static bool visit_files(struct source *source,
     return ok;
 }
 
+/* Saves in the record that the disks are about to get the secrets. Their free space keeps those
+ * even if the move is interrupted and then reversed. */
+static bool save_exposure(struct machine *machine)
+{
+    struct token last = {};
+    stored_token_read(machine->members, &last);
+    bool has_secret = revocations_fingerprint(&last.secret, machine->members->exposed_secret);
+    token_free(&last);
+    return !has_secret || directories_save(machine);
+}
+
 bool secrets_dir_move(struct machine *machine)
 {
     const char *wanted = secrets_dir_wanted(machine);
@@ -368,6 +396,8 @@ bool secrets_dir_move(struct machine *machine)
                             secrets_folder(machine), 0};
     if (!*wanted && !dir->path[0])
         return true;
+    if (!*wanted && !save_exposure(machine))
+        return false;
 
     if (!files_are_same(dir->fd, ".", AT_FDCWD, wanted)) {
         machine->former_secrets = *dir;
@@ -385,9 +415,14 @@ bool secrets_dir_move(struct machine *machine)
 
     if (visit_files(&source, copy_file))
         return true;
-    output_error("the secrets could not be copied from %s/%s, so they remain there. Correct the "
-                 "cause, or start with --secrets-dir '%s'",
-                 source.dir->path, source.folder, machine->members->secrets_at);
+
+    if (membership_has_secrets_in_memory(machine->members))
+        output_error("the secrets could not be copied, so they remain in " ARCHIVE_FILE
+                     ". Correct the cause, or change --secrets-dir");
+    else
+        output_error("the secrets could not be copied from %s/%s, so they remain there. Correct "
+                     "the cause, or start with --secrets-dir '%s'",
+                     source.dir->path, source.folder, machine->members->secrets_at);
     return false;
 }
 

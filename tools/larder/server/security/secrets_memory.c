@@ -3,24 +3,28 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 
 #include "common/base/alloc.h"
 #include "common/base/loop.h"
 #include "common/protocol/store_backup.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/founding.h"
 #include "tools/larder/server/security/secrets_archive.h"
 #include "tools/larder/server/security/secrets_copy.h"
 #include "tools/larder/terminal/output.h"
 
-#define SEE_MANUAL "see larder-secrets(7), 'Secrets in memory'"
+#define SEE_MANUAL          "see larder-secrets(7), 'Secrets in memory'"
+#define REPEAT_BACKUP_SETUP "If this machine ran a backup, repeat its 'larder offsite setup'"
 
 enum { RETRY_MS = 60 * 1000 };
+
+/* The cluster secret with which this process has last saved the archive. A restart within the
+ * process needs it, because it has no --token, and the operator's files may have changed. */
+static struct buf last_secret;
 
 static bool is_strong(const struct buf *password)
 {
@@ -76,9 +80,7 @@ void secrets_memory_choose(struct machine *machine)
     if (!machine->is_new || !secrets_memory_is_wanted(&facts))
         return;
 
-    struct statfs system;
-    bool has_memory = !statfs("/dev/shm", &system) && system.f_type == TMPFS_MAGIC;
-    machine->memory.is_on = has_memory && create_directory(machine);
+    machine->memory.is_on = files_is_in_memory("/dev/shm") && create_directory(machine);
     if (!machine->memory.is_on)
         output_error("warning: /dev/shm is not a writable tmpfs, so the data disks get the store's "
                      "secrets, and the store cannot encrypt objects; " SEE_MANUAL);
@@ -103,12 +105,13 @@ static bool read_with_token(const struct membership *members, const char *path, 
     return is_read;
 }
 
-/* Reads the archive's content with a cluster secret that the operator has given. */
-static bool read_with_options(const struct machine *machine, struct buf *content)
+/* Reads the archive's content with a cluster secret that this process or the operator knows. */
+static bool read_with_known_secret(const struct machine *machine, struct buf *content)
 {
     const struct server_options *options = machine->options;
     const struct membership *members = machine->members;
-    return read_with_file(members, options->settings[SETTING_SECRET], content) ||
+    return secrets_archive_read(members, &last_secret, content) ||
+           read_with_file(members, options->settings[SETTING_SECRET], content) ||
            read_with_file(members, members->settings[SETTING_SECRET], content) ||
            read_with_token(members, options->token, content) ||
            read_with_file(members, options->previous_secret, content);
@@ -144,9 +147,21 @@ static bool fill_from_copy(const struct machine *machine, const struct secrets_c
 
     if (machine->members->secrets_have_token)
         output_error("warning: no disk has an intact " ARCHIVE_FILE
-                     ", so the secrets come from " COPY_FILE
-                     ". If this machine ran a backup, repeat its 'larder offsite setup'");
+                     ", so the secrets come from " COPY_FILE ". " REPEAT_BACKUP_SETUP);
     return secrets_copy_unpack(&machine->secrets, copy);
+}
+
+/* Returns whether --token can replace the machine's secrets, as if their directory were lost. */
+static bool has_usable_token(const struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    const char *path = machine->options->token;
+    struct token token = {};
+    bool is_usable = path && token_try_read(&token, path) &&
+                     strcmp(token.store, members->store) == 0 &&
+                     !token_is_revoked(&token, &members->revoked);
+    token_free(&token);
+    return is_usable;
 }
 
 /* --allow-loss alone may be meant for a disk, or be left over in a container's command. */
@@ -189,9 +204,12 @@ static void ask_for_password(const struct machine *machine)
                      "password, and this start was given none. Give the root access key again, as "
                      "in LARDER_ROOT_USER and LARDER_ROOT_PASSWORD");
 
+    if (!secrets_memory_needs_password(machine))
+        output_error("if you are changing the cluster secret, you can instead give the former one "
+                     "with '--previous-secret FILE', or the root password that the store has now");
     if (machine->members->roster && machine->members->roster->count > 1)
         output_error("if that password is lost, start once with '--token FILE', where FILE is "
-                     "the token of another machine. That loses nothing; " SEE_MANUAL);
+                     "the token of another machine. That loses no object; " SEE_MANUAL);
     else
         output_error("if that password is lost, run 'larder server' once with a new password, its "
                      "usual options and '--setup-only --allow-loss'. That keeps the buckets and "
@@ -202,7 +220,7 @@ static void ask_for_password(const struct machine *machine)
 static bool fill_directory(struct machine *machine)
 {
     SCOPED_BUF content = {};
-    if (read_with_options(machine, &content))
+    if (read_with_known_secret(machine, &content))
         return secrets_archive_unpack(&machine->secrets, &content);
 
     struct secrets_copy copy = {};
@@ -216,6 +234,11 @@ static bool fill_directory(struct machine *machine)
     /* An interrupted first start has used no secrets yet. */
     if (!machine->members->secrets_have_token && machine->root_key.name)
         return true;
+    if (has_usable_token(machine)) {
+        output_error("warning: the token has another cluster secret than this machine had, so it "
+                     "replaces the machine's secrets. " REPEAT_BACKUP_SETUP);
+        return true;
+    }
     if (may_give_up(machine)) {
         give_up(machine->members);
         return true;
@@ -260,6 +283,11 @@ bool secrets_memory_open(struct machine *machine)
 
 /* --- Saving --- */
 
+bool secrets_memory_needs_password(const struct machine *machine)
+{
+    return !machine->members->settings[SETTING_SECRET][0];
+}
+
 const struct buf *secrets_memory_password(const struct machine *machine)
 {
     static const struct buf none;
@@ -283,6 +311,27 @@ void secrets_memory_save(struct machine *machine)
     bool is_saved = secrets_archive_write(machine->members, &machine->token.secret, &content);
     memory->retry_ms = is_saved ? 0 : loop_now_ms() + RETRY_MS;
     buf_assign(&memory->saved, &content);
+    buf_assign(&last_secret, &machine->token.secret);
+}
+
+/* After a start with the former password or a token, the operator will keep only the new password.
+ */
+static bool check_new_password(const struct machine *machine)
+{
+    const struct buf *password = &machine->root_key.secret;
+    bool may_be_new = machine->memory.former_password.len || machine->options->token;
+    if (!may_be_new || !password->len || !secrets_memory_needs_password(machine))
+        return true;
+
+    struct secrets_copy copy = {};
+    bool is_open = open_copy(machine, password, &copy);
+    secrets_copy_free(&copy);
+    if (!is_open)
+        output_error("the store cannot start with the new root password, because no data disk "
+                     "could save " COPY_FILE
+                     ". Correct the cause above, or put the former password "
+                     "back");
+    return is_open;
 }
 
 bool secrets_memory_check_saved(const struct machine *machine)
@@ -296,7 +345,7 @@ bool secrets_memory_check_saved(const struct machine *machine)
         if (directories_uses(&members->disks[i]) &&
             secrets_copy_read(&members->disks[i], COPY_FILE, &file) &&
             secrets_copy_is_of(&file, &machine->token.secret))
-            return true;
+            return check_new_password(machine);
     }
 
     output_error("the store cannot start, because no data disk has its cluster secret in " COPY_FILE
