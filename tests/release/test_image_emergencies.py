@@ -6,7 +6,7 @@ import test_image
 from containers import ContainerTest
 from waiting import wait_for
 
-ROOT_KEY = "-e MINIO_ROOT_USER=owner -e MINIO_ROOT_PASSWORD=owner-password"
+ROOT_KEY = "-e MINIO_ROOT_USER=owner -e MINIO_ROOT_PASSWORD=the-password-of-the-owner"
 HOSTS = ["127.0.0.11", "127.0.0.12", "127.0.0.13"]
 
 

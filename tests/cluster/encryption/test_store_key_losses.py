@@ -11,18 +11,18 @@ import signal
 
 from offsite_drill import new_directory
 from s3 import S3Test
-from store_keys import AES256, Site
+from store_keys import AES256, IN_MEMORY, Site
 from store_secrets import write_secret
 from supervised import ServerTest, wipe
 
-SEEDS = 1, 2
-
 
 class Losses(S3Test, ServerTest):
+    secrets = "--secrets-dir", "system"
+
     # --- The mishaps. Each leaves `site` running. ---
 
-    def start(self, *options):
-        self.site.server.start("a", "b", *self.options, *options)
+    def start(self, *options, env=()):
+        self.site.server.start("a", "b", *self.options, *options, env=env)
 
     def kill(self):
         self.site.server.stop(signal.SIGKILL)
@@ -48,8 +48,9 @@ class Losses(S3Test, ServerTest):
 
     def change_the_password(self):
         self.site.server.stop()
+        former = "LARDER_FORMER_ROOT_PASSWORD=" + self.site.password_file.read_text().strip()
         self.site.password_file.write_text(os.urandom(12).hex())
-        self.start()
+        self.start(env=[former])
 
     def restore_the_oldest_index(self):
         """The backup is from before the store's first encrypted object, so it has no key ring."""
@@ -84,15 +85,15 @@ class Losses(S3Test, ServerTest):
                 self.assertEqual(self.soon(lambda key=key: self.site.s3.get(key), 200).body, content, key)
 
     def found_store(self, *password):
-        self.site, self.options = Site(self, *password), []
+        self.site, self.options = Site(self, *password, options=self.secrets), []
         self.site.larder("backup", self.site.server / "backup")
 
     def begin(self):
         self.found_store()
         self.ok(self.site.s3.put("/pairs"))
 
-    def test_every_object_survives(self):
-        for seed in SEEDS:
+    def check_mishaps(self, *seeds):
+        for seed in seeds:
             chance, pairs = random.Random(seed), {}
             self.begin()
             for number, mishap in enumerate(chance.sample(self.MISHAPS, len(self.MISHAPS))):
@@ -102,6 +103,13 @@ class Losses(S3Test, ServerTest):
                     mishap(self)
                     self.assert_pairs(pairs)
             self.site.destroy()
+
+    def test_every_object_survives(self):
+        self.check_mishaps(1, 2)
+
+    def test_every_object_survives_with_the_secrets_in_memory(self):
+        self.secrets = IN_MEMORY
+        self.check_mishaps(3, 4)
 
     def test_the_check_notices_a_lost_key(self):
         """The planted fault removes the former key from everywhere but the lost disk."""

@@ -11,6 +11,7 @@ from store_secrets import ON_DISKS
 from supervised import Endpoint
 
 AES256 = {"x-amz-server-side-encryption": "AES256"}
+IN_MEMORY = object()
 ROOT = "owner", "the-password-of-the-owner"
 # A master without `larder server` needs these options, and a secret. Anonymous clients may do everything.
 STORE_KEY_OPTIONS = ["--store-key", "--credentials",
@@ -19,7 +20,7 @@ STORE_KEY_OPTIONS = ["--store-key", "--credentials",
 
 class Site(Host):
     """A machine with the disks "a" and "b", whose secrets are in "system", as after `larder init`.
-    Without `options`, the disks have the secrets."""
+    Without `options`, the disks have the secrets. With IN_MEMORY, the machine is like a container."""
 
     def __init__(self, test, password=ROOT[1], options=("--secrets-dir", "system")):
         super().__init__(test)
@@ -29,7 +30,7 @@ class Site(Host):
         self.password_file.write_text(password + "\n")
         self.server.options += ["--root-user", ROOT[0], "--root-password-file", self.password_file]
 
-        self.server.start("a", "b", *(options or [ON_DISKS]))
+        self.server.start("a", "b", *([] if options is IN_MEMORY else options or [ON_DISKS]))
         self.env["LARDER_STORE"] = str(self.server.home)
 
     @property

@@ -1,7 +1,7 @@
 """A kill or a power cut before each sync, while a start moves or replaces the secrets.
 
-`larder server` keeps its secrets on its disks, or in --secrets-dir. in_force() returns the cluster secret,
-the CA, the CA's key and the access keys ("accounts") that a disk leads to.
+`larder server` keeps its secrets on its disks, in --secrets-dir, or in memory. in_force() returns the cluster
+secret, the CA, the CA's key and the access keys ("accounts") that a disk leads to.
 """
 import base64
 import itertools
@@ -14,11 +14,11 @@ import means  # The import makes the harness available, so it comes first.
 from command_runner import run_command
 from harness import SLOW
 from power import disks_for
-from store_secrets import ON_DISKS, VARIABLES, in_force, private_files, write_secret
+from store_secrets import ON_DISKS, ROOT, VARIABLES, in_force, private_files, write_secret
 from supervised import ServerTest, objects
 
 
-class MovingSecrets(ServerTest):
+class InterruptedStarts(ServerTest):
     def setUp(self):
         means.need_strace()
         self.disks = disks_for(self, "ext4")
@@ -30,11 +30,7 @@ class MovingSecrets(ServerTest):
         self.store.options += [self.first_disk, self.second_disk, "--tls"]
         self.secrets_dir.mkdir()
 
-    def create_store(self, *options):
-        """Creates a store with two objects, stops it, and returns its secrets."""
-        self.store.start(ON_DISKS, *options, env=VARIABLES)
-        self.stored = self.fill(self.store, objects(2))
-        self.store.stop()
+    def read_secrets(self):
         return in_force(self.first_disk)
 
     def run_setup_until(self, options, sync):
@@ -66,13 +62,22 @@ class MovingSecrets(ServerTest):
                         disk.mount_copy()
 
                 self.store.run(*options, "--setup-only")
-                yield in_force(self.first_disk)
+                yield self.read_secrets()
                 if not is_killed:
                     break
             self.assertGreater(sync, 10)  # The setup was really interrupted at many points.
         self.store.start()
         self.assertIn("Added 'app' to the store", self.store.run_larder("key", "add", "app").stdout)
         self.assert_readable(self.store, self.stored)
+
+
+class MovingSecrets(InterruptedStarts):
+    def create_store(self, *options):
+        """Creates a store with two objects, stops it, and returns its secrets."""
+        self.store.start(ON_DISKS, *options, env=VARIABLES)
+        self.stored = self.fill(self.store, objects(2))
+        self.store.stop()
+        return in_force(self.first_disk)
 
     def test_an_interrupted_move_off_the_disks_keeps_the_secrets(self):
         before = self.create_store()
@@ -106,3 +111,41 @@ class MovingSecrets(ServerTest):
 
     def test_an_interrupted_replacement_and_move_both_complete(self):
         self.check_replacement(self.secrets_dir, "--secrets-dir", self.secrets_dir)
+
+
+class SecretsInMemory(InterruptedStarts):
+    def setUp(self):
+        super().setUp()
+        self.store.env = VARIABLES
+        self.store.start()
+        self.stored = self.fill(self.store, objects(2))
+        self.before = in_force(self.first_disk)
+        self.store.stop()
+
+    def read_secrets(self):
+        """Moves the secrets to a directory, in a start that lacks any former password."""
+        env, self.store.env = self.store.env, [line for line in self.store.env if "FORMER" not in line]
+        self.store.run("--secrets-dir", self.secrets_dir, "--setup-only")
+        self.store.env = env
+        return in_force(self.first_disk)
+
+    def unchanged(self, now):
+        return [name for name in now if now[name] == self.before[name]]
+
+    def test_an_interrupted_change_of_the_password_completes(self):
+        self.store.env = [*VARIABLES, "LARDER_ROOT_PASSWORD=the-new-password-of-the-owner",
+                          "LARDER_FORMER_ROOT_PASSWORD=" + ROOT[1]]
+        for now in self.interruptions():
+            self.assertEqual(self.unchanged(now), ["secret", "ca_key", "ca"])
+
+    def test_an_interrupted_replacement_of_the_secret_completes(self):
+        write_secret(self.store)
+        for now in self.interruptions("--secret", "secret"):
+            self.assertEqual(self.unchanged(now), ["accounts"])
+            previous = (self.secrets_dir / "security/previous-secret").read_bytes()
+            self.assertEqual(previous, base64.b64decode(self.before["secret"]))
+
+    def test_an_interrupted_move_to_a_directory_keeps_the_secrets(self):
+        for now in self.interruptions("--secrets-dir", self.secrets_dir):
+            self.assertEqual(now, self.before)
+            self.assertEqual(private_files(self.first_disk, self.second_disk), [])
