@@ -187,7 +187,7 @@ class StoreKeyCases(SdkCases):
         self.assert_no_plain_text(machine)
 
 
-class Java(SdkCases, NetworkTest):
+class Java(StoreKeyCases, NetworkTest):
     LANGUAGE = "java"
     TOOLCHAIN = "a JDK 25 or later and Maven"
     EXTRA_OBJECTS = {"large-copy": LARGE, "async": SMALL, "iceberg/small": SMALL, "iceberg/large": LARGE,

@@ -170,6 +170,16 @@ public class Sdk {
         }
     }
 
+    static void encryptedTransfers(S3AsyncClient s3) throws Exception {
+        try (s3; var manager = S3TransferManager.builder().s3Client(s3).build()) {
+            s3.putObject(r -> r.bucket(BUCKET).key("small").serverSideEncryption("AES256"), SMALL).join();
+            upload(manager, PutObjectRequest.builder().key("large").serverSideEncryption("AES256"));
+            for (var object : Map.of("small", small, "large", large).entrySet()) {
+                expectDownload(manager, GetObjectRequest.builder().key(object.getKey()), object.getValue());
+            }
+        }
+    }
+
     static void asynchronousClient() {
         try (var s3 = configured(S3AsyncClient.builder()).build()) {
             s3.putObject(r -> r.bucket(BUCKET).key("async"), AsyncRequestBody.fromFile(SMALL)).join();
@@ -203,7 +213,12 @@ public class Sdk {
         credentials = StaticCredentialsProvider.create(AwsBasicCredentials.create(args[2], args[3]));
         small = Files.readAllBytes(SMALL);
         large = Files.readAllBytes(LARGE);
-        if (args.length > 4) {
+        if (args.length == 5) {
+            encryptedTransfers(multipartClient());
+            encryptedTransfers(crtClient());
+            return;
+        }
+        if (args.length > 5) {
             keyedTransfers(multipartClient(), "keyed", args[4], args[5]);
             keyedTransfers(crtClient(), "crt", args[4], args[5]);
             return;
