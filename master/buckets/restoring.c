@@ -2,6 +2,7 @@
  * the settings, sets the objects' properties, and adds delete markers. */
 #include "master/buckets/restoring.h"
 
+#include "common/access/accounts/restore_key.h"
 #include "common/base/text.h"
 #include "common/protocol/import_history.h"
 
@@ -59,5 +60,6 @@ bool importing_refuses(const struct importing_request *request)
 
 bool importing_is_ended_by(const char *stored, const char *wanted)
 {
-    return wanted && import_policy_closes(stored) && !import_policy_closes(wanted);
+    return wanted && import_policy_closes(stored) && !import_policy_closes(wanted) &&
+           !restore_policy_closes(wanted);
 }

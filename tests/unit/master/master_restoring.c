@@ -5,6 +5,7 @@
  * replaces that policy in its last step. AS_USUAL means that the bucket's policy decides, as for
  * any other access key.
  */
+#include "common/access/accounts/restore_key.h"
 #include "common/protocol/import_history.h"
 #include "master/buckets/restoring.h"
 #include "master/objects/import_grant.h"
@@ -197,6 +198,7 @@ TEST(any_other_policy_would_open_a_bucket_that_an_import_has_closed)
         {"another policy", IMPORT_CLOSING_POLICY, "{}", true},
         {"a deletion", IMPORT_CLOSING_POLICY, "", true},
         {"the same policy", IMPORT_CLOSING_POLICY, IMPORT_CLOSING_POLICY, false},
+        {"a restore closes the bucket", IMPORT_CLOSING_POLICY, RESTORE_POLICY, false},
         {"another setting", IMPORT_CLOSING_POLICY, NULL, false},
         {"an open bucket", "{}", "", false},
         {"a bucket without a policy", NULL, "{}", false},
