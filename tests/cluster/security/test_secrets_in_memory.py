@@ -152,21 +152,25 @@ class OneMachine(MemoryTest):
         store.start("a", "b")
         self.assert_decrypts(store)
 
-    def test_after_a_leak_the_former_password_opens_no_disk(self):
+    def test_the_secrets_are_replaced_although_a_thief_has_rotated_the_password(self):
         store = self.start_store()
-        write_secret(store)
+        write_secret(store, prefix="")
         store.restart("a", "b", "--secret", "secret")
+        self.rotate_root()
 
-        store.run_larder("key", "rotate-all", self.file_in_memory())
+        write_secret(store)
+        store.restart("a", "b")
+        keys = self.file_in_memory()
+        self.assertIn("still opens the data disks", store.run_larder("key", "rotate-all", keys).stderr)
 
+        password = dict(line.split()[:2] for line in keys.read_text().splitlines())[ROOT[0]]
+        store.env = [*VARIABLES, "LARDER_ROOT_PASSWORD=" + password]
+        store.restart("a", "b")
+        self.assert_decrypts(store, password)
         self.assertEqual(list(store.top.glob("*/secrets.enc.former")), [])
-        store.restart("a", "b")  # The cluster secret opens the disks.
-        store.stop()
-        (store / "secret").unlink()
-        self.assert_refused(store, ["a", "b"], "does not open the store's secrets", status=2)
 
     def file_in_memory(self):
-        return self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")) + "/new-keys"
+        return pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/dev/shm")), "new-keys")
 
     def test_new_secret_keys_are_not_written_beside_the_data(self):
         disk = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
@@ -245,6 +249,18 @@ class OneMachine(MemoryTest):
         self.assertEqual(secrets_directory(store), store / "system")
         self.assertEqual(in_force(store / "a"), secrets)
         self.assertEqual(list(store.top.glob("*/secrets-dir.enc")), [])
+        self.assert_decrypts(store)
+
+    def test_the_password_restores_a_directory_that_was_lost_with_its_container(self):
+        store = self.start_store()
+        store.restart("a", "b", "--secrets-dir", "system")
+        secrets = in_force(store / "a")
+        store.stop()
+
+        shutil.rmtree(store / "system")
+
+        self.assertIn("restored with the root password", store.start("a", "b"))
+        self.assertEqual(in_force(store / "a")["ca_key"], secrets["ca_key"])
         self.assert_decrypts(store)
 
     def test_secrets_that_have_touched_the_disks_do_not_encrypt(self):

@@ -8,10 +8,12 @@
 #include "common/base/loop.h"
 #include "common/protocol/store_backup.h"
 #include "tools/larder/commands/keys/key_rotation.h"
+#include "tools/larder/server/files.h"
 #include "tools/larder/server/security/root_key.h"
 #include "tools/larder/server/security/secrets_copy.h"
 #include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/local_config.h"
+#include "tools/larder/terminal/output.h"
 
 enum { POLL_MS = 50, PATIENCE_MS = 30 * 1000 };
 
@@ -28,6 +30,13 @@ static bool find_new_password(const struct key_command *key, struct buf *passwor
 
     buf_assign(password, &key->wanted.secret);
     return strcmp(key->name, buf_text(&root)) == 0;
+}
+
+static void warn_of_former_password(const struct disk *disk)
+{
+    if (local_config_has_secrets_in_memory() && files_exist_at_path(disk, FORMER_COPY_FILE))
+        output_error("the former root password still opens the data disks, because 'larder server' "
+                     "was started with it. Restart every machine with the new password");
 }
 
 bool key_root_await_copy(struct key_command *key)
@@ -48,8 +57,11 @@ bool key_root_await_copy(struct key_command *key)
         SCOPED_BUF content = {};
         if (!secrets_copy_read(&disk, COPY_FILE, &file))
             return true; /* The machine keeps no copy. */
-        if (!buf_equal(&file, &tried) && secrets_copy_decrypt(&file, buf_text(&password), &content))
+        if (!buf_equal(&file, &tried) &&
+            secrets_copy_decrypt(&file, buf_text(&password), &content)) {
+            warn_of_former_password(&disk);
             return true;
+        }
 
         buf_assign(&tried, &file);
         interrupt_sleep(POLL_MS);

@@ -206,8 +206,6 @@ static bool update_for_secrets_dir(const struct machine *machine, const struct b
     return false;
 }
 
-/* A password that the store has replaced may have leaked, so it opens a copy only if the next start
- * has no other way. */
 static bool update_for_memory(const struct machine *machine, const struct buf *content)
 {
     const struct buf *given = secrets_memory_password(machine);
@@ -216,8 +214,7 @@ static bool update_for_memory(const struct machine *machine, const struct buf *c
     if (!password->len)
         return false;
 
-    bool keeps_given =
-        given->len && !buf_equal(given, password) && secrets_memory_needs_password(machine);
+    bool keeps_given = given->len && !buf_equal(given, password);
     bool ok = update_disks(machine, content, password, keeps_given ? given : NULL);
     if (ok && !keeps_given)
         secrets_copy_delete_all(machine->members, FORMER_COPY_FILE);

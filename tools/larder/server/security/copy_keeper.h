@@ -4,10 +4,8 @@
  * The password is the secret key that the root access key has in the store. The copy therefore
  * follows a rotation, wherever that was made, and a revoked password does not open it.
  *
- * A machine with its secrets in memory (secrets_memory.h) needs a copy at every start, unless it
- * has
- * --secret. While it is given another password than the store has, it therefore keeps a second copy
- * with that password.
+ * A machine with its secrets in memory (secrets_memory.h) needs a copy at every start. While it is
+ * given another password than the store has, it therefore keeps a second copy with that password.
  */
 #pragma once
 

@@ -51,6 +51,16 @@ const char *secrets_folder(const struct machine *machine)
     return secrets_folder_of(machine, secrets_home(machine));
 }
 
+/* A token that is derived from --secret says nothing about this, but the roster does. */
+bool secrets_dir_is_used_by_others(const struct machine *machine)
+{
+    const struct roster *roster = machine->members->roster;
+    for (size_t i = 0; roster && i < roster->count; i++)
+        if (roster->machines[i].secrets == SECRETS_APART)
+            return true;
+    return machine->token.has_secrets_dir;
+}
+
 bool secrets_dir_load(struct machine *machine)
 {
     struct disk *dir = &machine->secrets;
@@ -244,9 +254,10 @@ bool secrets_dir_check(const struct machine *machine)
 {
     const struct membership *members = machine->members;
     const char *dir = members->settings[SETTING_SECRETS_DIR];
-    if (!*secrets_dir_wanted(machine) && machine->is_new && machine->token.has_secrets_dir)
-        output_error("warning: the token's machine keeps the store's secrets off its data disks, "
-                     "but this machine does not. To do the same, add --secrets-dir");
+    if (!*secrets_dir_wanted(machine) && machine->is_new && secrets_dir_is_used_by_others(machine))
+        output_error("warning: another machine keeps the store's secrets off its data disks, but "
+                     "this machine does not, so the store cannot encrypt objects. To do the same, "
+                     "add --secrets-dir, or give a new machine the store's root access key");
     if (*dir && !check_off_disks(members, "secrets-dir", dir))
         return false;
 

@@ -24,6 +24,8 @@ const char *secrets_dir_wanted(const struct machine *machine);
 const char *secrets_folder(const struct machine *machine);
 /* Returns the name of the folder in which a data disk has its ca.pem, and by default the rest. */
 const char *secrets_folder_of(const struct machine *machine, const struct disk *disk);
+/* Returns whether the store that a new machine joins keeps its secrets off any machine's disks. */
+[[nodiscard]] bool secrets_dir_is_used_by_others(const struct machine *machine);
 
 /* A start calls the following functions in this order. */
 

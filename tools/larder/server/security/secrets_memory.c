@@ -11,10 +11,14 @@
 #include "common/base/loop.h"
 #include "common/protocol/store_backup.h"
 #include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/disks/inspection.h"
+#include "tools/larder/server/disks/mounts.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/founding.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/security/secrets_archive.h"
 #include "tools/larder/server/security/secrets_copy.h"
+#include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
 #define SEE_MANUAL          "see larder-secrets(7), 'Secrets in memory'"
@@ -57,16 +61,6 @@ bool secrets_memory_is_wanted(const struct memory_facts *facts)
     return facts->creates_store ? !facts->is_setup_only : facts->joins_store_with_secrets_apart;
 }
 
-/* A token that is derived from --secret says nothing about this, but the roster does. */
-static bool store_keeps_secrets_apart(const struct machine *machine)
-{
-    const struct roster *roster = machine->members->roster;
-    for (size_t i = 0; roster && i < roster->count; i++)
-        if (roster->machines[i].secrets == SECRETS_APART)
-            return true;
-    return machine->token.has_secrets_dir;
-}
-
 void secrets_memory_choose(struct machine *machine)
 {
     const struct server_options *options = machine->options;
@@ -76,7 +70,7 @@ void secrets_memory_choose(struct machine *machine)
         .is_service = options->state_file != NULL,
         .is_setup_only = options->setup_only,
         .creates_store = !machine->token.store[0] || founding_is_cofounder(machine),
-        .joins_store_with_secrets_apart = store_keeps_secrets_apart(machine)};
+        .joins_store_with_secrets_apart = secrets_dir_is_used_by_others(machine)};
     if (!machine->is_new || !secrets_memory_is_wanted(&facts))
         return;
 
@@ -204,9 +198,8 @@ static void ask_for_password(const struct machine *machine)
                      "password, and this start was given none. Give the root access key again, as "
                      "in LARDER_ROOT_USER and LARDER_ROOT_PASSWORD");
 
-    if (!secrets_memory_needs_password(machine))
-        output_error("if you are changing the cluster secret, you can instead give the former one "
-                     "with '--previous-secret FILE', or the root password that the store has now");
+    if (machine->members->settings[SETTING_SECRET][0])
+        output_error("the former cluster secret opens them too, with '--previous-secret FILE'");
     if (machine->members->roster && machine->members->roster->count > 1)
         output_error("if that password is lost, start once with '--token FILE', where FILE is "
                      "the token of another machine. That loses no object; " SEE_MANUAL);
@@ -260,12 +253,43 @@ static bool check_strength(const struct machine *machine)
     return false;
 }
 
+/* A container's secrets directory is lost with the container, unless it is on a volume. The package
+ * has `larder init` for this case, and a cluster secret or a token replaces the directory too. */
+static bool refill_lost_directory(struct machine *machine)
+{
+    const struct server_options *options = machine->options;
+    const struct membership *members = machine->members;
+    struct disk *dir = &machine->secrets;
+    char point[DISK_PATH_SIZE];
+    bool has_other_way = options->state_file || options->token ||
+                         options->settings[SETTING_SECRET] || members->settings[SETTING_SECRET][0];
+    bool is_lost = dir->path[0] && stored_token_is_lost(machine) &&
+                   !files_exist_at_path(dir, "security") && !mounts_find_missing(dir->path, point);
+    if (has_other_way || !is_lost)
+        return true;
+    if (!root_key_read(machine))
+        return false;
+
+    struct secrets_copy copy = {};
+    if (!open_copy(machine, &machine->root_key.secret, &copy))
+        return true; /* A later phase says what else to try. */
+
+    output_error("warning: %s has lost the store's secrets, so they are restored with the root "
+                 "password. " REPEAT_BACKUP_SETUP,
+                 dir->path);
+    if (dir->fd < 0 && files_create_directory(dir->path))
+        dir->fd = inspection_open(dir->path);
+    bool ok = dir->fd >= 0 && secrets_copy_unpack(dir, &copy);
+    secrets_copy_free(&copy);
+    return ok;
+}
+
 bool secrets_memory_open(struct machine *machine)
 {
     struct secrets_memory *memory = &machine->memory;
     const struct membership *members = machine->members;
     if (!membership_has_secrets_in_memory(members))
-        return true;
+        return refill_lost_directory(machine);
 
     memory->is_on = !machine->options->settings[SETTING_SECRETS_DIR] &&
                     !members->settings[SETTING_SECRETS_DIR][0];
@@ -282,11 +306,6 @@ bool secrets_memory_open(struct machine *machine)
 }
 
 /* --- Saving --- */
-
-bool secrets_memory_needs_password(const struct machine *machine)
-{
-    return !machine->members->settings[SETTING_SECRET][0];
-}
 
 const struct buf *secrets_memory_password(const struct machine *machine)
 {
@@ -320,7 +339,7 @@ static bool check_new_password(const struct machine *machine)
 {
     const struct buf *password = &machine->root_key.secret;
     bool may_be_new = machine->memory.former_password.len || machine->options->token;
-    if (!may_be_new || !password->len || !secrets_memory_needs_password(machine))
+    if (!may_be_new || !password->len)
         return true;
 
     struct secrets_copy copy = {};

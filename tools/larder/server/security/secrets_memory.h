@@ -9,8 +9,8 @@
  *
  * 1. The archive gets a new cluster secret before the copy does, and before the record revokes the
  *    former secret. If a start is interrupted in between, the option with the new secret opens it.
- * 2. Unless the machine has --secret, the password of the present start always opens a copy, even
- *    if the store has rotated that password since (copy_keeper.h).
+ * 2. The password of the present start always opens a copy, even if the store has rotated that
+ *    password since (copy_keeper.h). A thief may have done that.
  */
 #pragma once
 
@@ -42,12 +42,11 @@ struct memory_facts {
 [[nodiscard]] bool secrets_memory_is_wanted(const struct memory_facts *facts);
 
 /* If the record has the secrets in memory, this creates and fills their directory, or says which
- * password it needs. It writes nothing to the disks. Call it after secrets_dir_load(). */
+ * password it needs. It also fills any other secrets directory that was lost, if the root password
+ * can. It writes nothing to the data disks. Call it after secrets_dir_load(). */
 [[nodiscard]] bool secrets_memory_open(struct machine *machine);
 /* Gives a new machine such a directory if it should have one. Call it after root_key_choose(). */
 void secrets_memory_choose(struct machine *machine);
-/* Returns whether only the root password can open the secrets at the machine's next start. */
-[[nodiscard]] bool secrets_memory_needs_password(const struct machine *machine);
 /* Returns the password that the next start will have, unless the operator changes it, or "". */
 const struct buf *secrets_memory_password(const struct machine *machine);
 /* Writes the archive if the directory has changed. Call it every second or so. */
