@@ -1156,7 +1156,7 @@ static void check_accounts(const struct master *master, struct health *health)
                    "Run 'larder join' on each machine that has the old secrets, as 'larder secrets "
                    "replace' has advised, and let that command finish. If you have replaced the "
                    "cluster secret by hand, run 'larder key rotate-all ~/new-keys'",
-                   "the cluster secret was replaced after a leak, but the old secret keys still "
+                   "the cluster secret was replaced after a leak, and the old secret keys still "
                    "work");
 
     unsigned percent = accounts_percent_full(master);

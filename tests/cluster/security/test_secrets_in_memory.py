@@ -203,9 +203,19 @@ class OneMachine(MemoryTest):
         self.assert_decrypts(store)
 
     def test_a_lost_password_loses_only_what_the_message_names(self):
+        self.check_lost_password(lacks_ring=False)
+
+    def test_that_also_holds_before_the_disks_have_the_key_ring(self):
+        self.check_lost_password(lacks_ring=True)
+
+    def check_lost_password(self, lacks_ring):
         store = self.start_store()
         self.fill(store, plain := {"/plain/object": b"plain"})
         store.stop()
+
+        # A stop just after the first encrypted upload leaves the key ring only in the index.
+        for path in store.top.glob("*/key-ring") if lacks_ring else []:
+            path.unlink()
 
         store.env = WITH_NEW_PASSWORD
         self.assertIn("larder key discard --force", store.run("a", "b", "--setup-only", "--allow-loss"))
@@ -220,6 +230,17 @@ class OneMachine(MemoryTest):
         store.stop()
         store.start("a", "b", env=WITH_FORMER_PASSWORD)
         self.assert_decrypts(store, NEW_PASSWORD)
+
+    def test_a_lost_file_with_the_cluster_secret_can_be_dropped(self):
+        store = self.start_store()
+        write_secret(store, prefix="")
+        store.restart("a", "b", "--secret", "secret")
+        store.stop()
+        (store / "secret").unlink()
+
+        self.assert_refused(store, ["a", "b"], "by giving --secret '' once", status=2)
+        store.start("a", "b", "--secret=")
+        self.assert_decrypts(store)
 
     def test_the_secrets_outlast_their_archive_and_their_directory(self):
         store = self.start_store()

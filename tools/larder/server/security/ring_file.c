@@ -283,8 +283,10 @@ bool ring_file_prepare(struct machine *machine, const struct buf *last_secret)
     const struct membership *members = machine->members;
     SCOPED_BUF lines = {};
     read_lines(members, &lines);
+
+    /* The index gets the first key before the disks do, so a lost secret may be needed even now. */
     if (!lines.len)
-        return true;
+        return last_secret->len || keep_unopened_copies(machine);
 
     struct key_ring *keys = machine->ring_file.keys = xcalloc(1, sizeof *keys);
     machine->ring_file.was_found = true;

@@ -503,7 +503,13 @@ static void advise_on_lost_secret(const struct membership *members)
 {
     char token[FILE_PATH_SIZE];
     bool is_lost = access(members->settings[SETTING_SECRET], F_OK) && errno == ENOENT;
-    if (is_lost && stored_token_find(members, token))
+    if (!is_lost || !stored_token_find(members, token))
+        return;
+
+    if (membership_has_secrets_in_memory(members))
+        output_error("this machine still has the cluster secret, so do not create a new one. "
+                     "Restore the file, or go on without it by giving --secret '' once");
+    else
         output_error("this machine's token still has the cluster secret, so do not create a new "
                      "one. For the package's service, restore the file with 'larder join --token "
                      "%s'",

@@ -175,10 +175,10 @@ int token_run(int argc, char **argv)
     enum options_result parsed = options_parse(&program, argc, argv, &rest);
     int result = parsed == OPTIONS_EXIT ? EXIT_OK : EXIT_TROUBLE;
     if (parsed == OPTIONS_OK && arguments_check_count(program.name, argc - rest, 0, 0))
-        result = job_run(
-            work, &o,
-            BY_HAND("copy the file 'token' from the secrets directory, or from DIR/security"), NULL,
-            0);
+        result = job_run(work, &o,
+                         BY_HAND("copy the file 'token' from the folder security/, which the log "
+                                 "of 'larder server' names"),
+                         NULL, 0);
     options_free(&program);
     return result;
 }
