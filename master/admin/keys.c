@@ -149,9 +149,10 @@ static void add_bad_replicas(struct buf *out, const char *name, const struct rec
     json_close_array(out);
 }
 
-/* Says if an encrypted object has lost its label (lost_label.h), or if the store lacks its key. */
-static void add_encryption_faults(struct index *index, struct buf *out, const struct key *key,
-                                  const struct record *rec)
+/* Says if an encrypted object has lost its label (lost_label.h), or if the store lacks its key.
+ * With the store's key, it adds the MD5 that clients see. */
+static void add_encryption(struct index *index, struct buf *out, const struct key *key,
+                           const struct record *rec)
 {
     SCOPED_BUF text = {};
     struct meta meta;
@@ -163,6 +164,11 @@ static void add_encryption_faults(struct index *index, struct buf *out, const st
         json_put_bool(out, "lost_label", true);
     if (store_key_why_missing(&meta))
         json_put_bool(out, "missing_key", true);
+
+    if (meta_has_store_key(&meta)) {
+        SCOPED_CLIENT_META shown = client_meta_of(&meta, rec->md5);
+        json_put_text(out, "plain_md5", shown.md5);
+    }
 }
 
 /* Appends a record as a JSON object. Optional fields are omitted if they are empty or false. See
@@ -201,7 +207,7 @@ static void add_encryption_faults(struct index *index, struct buf *out, const st
         json_put_bool(out, "few", true);
     if (rec->md5_pending)
         json_put_uint(out, "md5_pending", rec->md5_pending);
-    add_encryption_faults(master->index, out, key, rec);
+    add_encryption(master->index, out, key, rec);
     if (rec->suspect)
         json_put_bool(out, "suspect", true);
 

@@ -94,6 +94,8 @@ class Requests(StoreKeyTest):
         self.assertIn("the store's key (SSE-S3), 100 bytes", stat)
         self.assertRegex(stat, r"(?m)^md5: +\w+ \(of the ciphertext\)$")
         self.assertRegex(stat, f"(?m)^plain md5: +{md5(self.stored['/safe/small'])}$")
+        for option in "--long", "--json":
+            self.assertIn(md5(self.stored["/safe/small"]), self.site.larder("ls", option, "safe/small"))
         self.site.larder("verify", "--deep")
 
         # The same search finds a plain object.

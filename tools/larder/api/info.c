@@ -171,6 +171,10 @@ static enum status parse_info(const struct json *json, struct info *info)
     if (md5 && md5_parse(md5, record->md5))
         record->md5[0] = 0;
 
+    const char *plain_md5 = json_text(json_member(json, "plain_md5"));
+    if (md5_parse(plain_md5 ? plain_md5 : record->md5, info->shown_md5))
+        info->shown_md5[0] = 0;
+
     record->under_replicated = json_bool(json_member(json, "few"), false);
     record->md5_pending = json_unsigned(json, "md5_pending");
     record->suspect = json_bool(json_member(json, "suspect"), false);

@@ -25,6 +25,8 @@ struct info {
     bool awaits_conversion; /* Whether --erasure asks for another form. */
     bool has_lost_label;    /* Whether the index has the label of lost_label.h for the object. */
     bool lacks_key;         /* Whether the object has a key of the store that the store lacks. */
+    char shown_md5[MD5_HEX + 1]; /* The MD5 that clients see, or "". The record's may be that of
+                                    ciphertext. */
 };
 
 void info_init(struct info *info);

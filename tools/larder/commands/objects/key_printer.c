@@ -27,7 +27,7 @@ static void add_json(const struct key_printer *printer, const struct info *info,
         json_put_uint(out, "generation", record->generation);
     else
         json_put_raw(out, "generation", "null");
-    json_put_text(out, "md5", record->md5);
+    json_put_text(out, "md5", info->shown_md5);
 
     json_open_array(out, "volumes");
     for (size_t i = 0; i < record->location_count; i++)
@@ -113,7 +113,8 @@ static void add_record_columns(const struct key_printer *printer, const struct i
                                struct buf *out)
 {
     const struct record *record = &info->record;
-    const char *state = key_state_text(record->state), *md5 = record->md5[0] ? record->md5 : "-";
+    const char *state = key_state_text(record->state);
+    const char *md5 = info->shown_md5[0] ? info->shown_md5 : "-";
     int width = printer->has_headings ? 5 : 2;
     if (!printer->has_records) {
         buf_addf(out, "%-8s %13s %-32s %*s  ", state, "-", md5, width, "-");
@@ -199,7 +200,7 @@ void key_printer_add_object(struct key_printer *printer, const struct listed_obj
     struct info info = {};
     info.key = object->key;
     info.record.state = printer->unlinked ? KEY_UNLINKED : KEY_LIVE;
-    memcpy(info.record.md5, object->md5, MD5_HEX);
+    memcpy(info.shown_md5, object->md5, MD5_HEX);
     key_printer_add_record(printer, &info, printer->unlinked ? NULL : object);
 }
 
