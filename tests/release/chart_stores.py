@@ -246,7 +246,8 @@ class Ledger:
     @contextlib.contextmanager
     def running_clients(self):
         """In each round, a client writes an object, reads one, and sometimes deletes it. One client keeps its
-        connection, and the other makes a new one for each round, so that it meets every pod."""
+        connection, and the other makes a new one for each round, so that it meets every pod. Half of the
+        objects are encrypted with the store's key."""
         self.errors = []
         self.rounds = 0
         self.slowest = 0.0
@@ -268,7 +269,9 @@ class Ledger:
             began = time.monotonic()
             try:
                 key, data = os.urandom(8).hex(), os.urandom(random.choice([10, 5000, 200000]))
-                s3.put_object(Bucket=BUCKET, Key=key, Body=data)
+                encryption = random.choice([{}, {"ServerSideEncryption": "AES256"}])
+                response = s3.put_object(Bucket=BUCKET, Key=key, Body=data, **encryption)
+                assert encryption.items() <= response.items(), response
                 objects[key] = digest(data)
                 key = random.choice(list(objects))
                 assert digest(s3.get_object(Bucket=BUCKET, Key=key)["Body"].read()) == objects[key], key
