@@ -198,7 +198,7 @@ TEST(any_other_policy_would_open_a_bucket_that_an_import_has_closed)
         {"another policy", IMPORT_CLOSING_POLICY, "{}", true},
         {"a deletion", IMPORT_CLOSING_POLICY, "", true},
         {"the same policy", IMPORT_CLOSING_POLICY, IMPORT_CLOSING_POLICY, false},
-        {"a restore closes the bucket", IMPORT_CLOSING_POLICY, RESTORE_POLICY, false},
+        {"a restore closes the bucket", IMPORT_CLOSING_POLICY, RESTORE_CLOSING_POLICY, false},
         {"another setting", IMPORT_CLOSING_POLICY, NULL, false},
         {"an open bucket", "{}", "", false},
         {"a bucket without a policy", NULL, "{}", false},
