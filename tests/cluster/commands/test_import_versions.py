@@ -94,20 +94,23 @@ class Versions(VersionsTest, ShardedS3Test):
         self.expect(self.s3.get("/states/deleted"), 404)
         self.assertIn("larder has a newer version already", self.run_import(url=url, status=1, left_out=2))
 
-    def test_a_policy_that_is_set_during_the_import_stays(self):
+    def test_a_policy_cannot_be_set_until_the_import_has_ended(self):
         self.start_destination()
         self.give_history("/states/key", b"old", b"current")
         denial = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
                   "Resource": "arn:aws:s3:::states/secret"}
         policy = json.dumps({"Statement": [denial]}).encode()
+        statuses = []
 
         def set_policy(_request, body):
             if body == b"current":
-                self.expect(self.s3.put("/states", policy, policy=""), 204)
+                statuses.append(self.s3.put("/states", policy, policy="").status)
             return body
 
         self.run_import(url=self.relay(set_policy), copied=1, old_versions=1)
 
+        self.assertEqual(statuses, [409])
+        self.expect(self.s3.put("/states", policy, policy=""), 204)
         self.expect(endpoint_of(self.store.master, account=READER).get("/states/secret"), 403)
 
     def test_a_version_that_is_listed_but_not_returned_is_named(self):
