@@ -127,7 +127,11 @@ class AccessKeys(ServerTest):
         store = self.local_machine()
         args = ["a", "b", "--tls", "--replicas", "2"]
         store.start(*args)
+
+        # The first access key only goes into a file, and restarts the store. The next one reaches the disks.
         store.run_larder("key", "add", "first", "--permissions", "keys")
+        store.await_banner(count=2)
+        self.assertIn("to the store", store.run_larder("key", "add", "next", "--permissions", "read").stdout)
         store.settle()
         store.stop()
 
