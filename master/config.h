@@ -86,10 +86,11 @@ struct config {
     unsigned long long erasure_above; /* Objects up to this size keep their replicas. */
     unsigned erasure_pause_ms;        /* The shortest pause before a walk of the conversion job. */
 
-    bool all_users;               /* Strangers are served too (own_users.h). */
-    bool protected_volumes;       /* --credentials needs no --secret, even on the network. */
-    enum option_switch store_key; /* Whether that key may encrypt. If unset, the roster decides. */
-    char *key_ring;               /* A file with a wrapped key ring, or NULL. */
+    /* Whether the store's key may encrypt. If this is unset, the roster decides. */
+    enum option_switch store_key;
+    char *key_ring;         /* A file with a wrapped key ring, or NULL. */
+    bool all_users;         /* Strangers are served too (own_users.h). */
+    bool protected_volumes; /* --credentials needs no --secret, even on the network. */
     bool allow_unencrypted; /* An upload may ask for AES256 even if a disk is not encrypted. */
     bool client_keys;       /* New objects may be encrypted with a client's key. */
 };

@@ -181,11 +181,12 @@ static bool check_own_files(const struct machine *machine)
 static bool check_opening_files(const struct machine *machine)
 {
     const struct membership *members = machine->members;
-    const char *paths[] = {machine->root_key.secret_file, members->settings[SETTING_SECRET],
+    const char *secret = members->settings[SETTING_SECRET];
+    const char *paths[] = {machine->root_key.secret_file, *secret ? secret : NULL,
                            machine->options->previous_secret, machine->options->token};
 
     for (size_t i = 0; i < countof(paths); i++)
-        for (size_t n = 0; paths[i] && *paths[i] && n < members->disk_count; n++)
+        for (size_t n = 0; paths[i] && n < members->disk_count; n++)
             if (is_inside(paths[i], members->disks[n].path) && !access(paths[i], F_OK)) {
                 output_error("%s is in a data directory, so that disk would reveal the store's "
                              "secrets. Move the file to the system disk, or mount it into the "
