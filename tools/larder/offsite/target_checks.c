@@ -1,13 +1,12 @@
 /* Gathers the facts about TARGET that `setup` needs, and explains each refusal. */
 #include "tools/larder/offsite/target_checks.h"
+#include "tools/larder/server/files.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <linux/magic.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "common/base/text.h"
@@ -39,8 +38,7 @@ static bool share_file_system(const char *path, const char *other_path)
  * device as the root, so the devices count only if the kernel does not tell the mounts. */
 static bool is_lost_with_container(const char *dir)
 {
-    struct statfs system;
-    if (!statfs(dir, &system) && system.f_type == TMPFS_MAGIC)
+    if (files_is_in_memory(dir))
         return true;
 
     struct statx own, root;

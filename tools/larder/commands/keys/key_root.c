@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "common/base/loop.h"
-#include "common/protocol/store_backup.h"
 #include "tools/larder/commands/keys/key_rotation.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/security/root_key.h"
@@ -47,7 +46,7 @@ bool key_root_await_copy(struct key_command *key)
         return true;
 
     /* The copy may keep its former password instead of a short one. */
-    if (store_backup_judge_password(buf_text(&password)) != BACKUP_KEYS_ENCRYPTED)
+    if (!secrets_copy_is_strong_password(&password))
         return true;
 
     struct disk disk = {.fd = -1};

@@ -188,15 +188,10 @@ static bool update_disks(const struct machine *machine, const struct buf *conten
     return ok;
 }
 
-static bool is_strong(const struct buf *password)
-{
-    return store_backup_judge_password(buf_text(password)) == BACKUP_KEYS_ENCRYPTED;
-}
-
 static bool update_for_secrets_dir(const struct machine *machine, const struct buf *content)
 {
     const struct buf *password = &machine->copy_keeper.root_password;
-    if (!machine->ring_file.keys || is_strong(password))
+    if (!machine->ring_file.keys || secrets_copy_is_strong_password(password))
         return update_disks(machine, content, password, NULL);
 
     output_error("warning: the root password is too short to protect the key of the store's "
@@ -210,7 +205,7 @@ static bool update_for_memory(const struct machine *machine, const struct buf *c
 {
     const struct buf *given = secrets_memory_password(machine);
     const struct buf *stored = &machine->copy_keeper.root_password;
-    const struct buf *password = is_strong(stored) ? stored : given;
+    const struct buf *password = secrets_copy_is_strong_password(stored) ? stored : given;
     if (!password->len)
         return false;
 

@@ -87,8 +87,7 @@ bool ring_file_check(const struct machine *machine)
                      "of the store's encrypted objects; " SEE_MANUAL);
         return false;
     }
-    if (root->name &&
-        store_backup_judge_password(buf_text(&root->secret)) != BACKUP_KEYS_ENCRYPTED) {
+    if (root->name && !secrets_copy_is_strong_password(&root->secret)) {
         output_error(
             "%s needs at least %d characters, because the root password protects the key "
             "of the store's encrypted objects. Put the present password there, or a longer "

@@ -12,6 +12,7 @@
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
 #include "common/format/password_cipher.h"
+#include "common/protocol/store_backup.h"
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/security/access_keys.h"
@@ -91,6 +92,11 @@ bool secrets_copy_unpack(const struct disk *dir, const struct secrets_copy *copy
 }
 
 /* --- The file --- */
+
+bool secrets_copy_is_strong_password(const struct buf *password)
+{
+    return store_backup_judge_password(buf_text(password)) == BACKUP_KEYS_ENCRYPTED;
+}
 
 static bool has_heading(const struct buf *file)
 {

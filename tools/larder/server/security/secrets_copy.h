@@ -33,6 +33,8 @@ void secrets_copy_free(struct secrets_copy *copy); /* Leaves a zeroed struct. */
 /* Fills an open secrets directory as a backup would. On failure, it prints an error. */
 [[nodiscard]] bool secrets_copy_unpack(const struct disk *dir, const struct secrets_copy *copy);
 
+/* Returns whether a copy with this password may protect the store's key. */
+[[nodiscard]] bool secrets_copy_is_strong_password(const struct buf *password);
 /* These two append the file or its content, and block like those of password_cipher.h. */
 [[nodiscard]] bool secrets_copy_encrypt(const struct buf *secret, const struct buf *content,
                                         const char *password, struct buf *file);

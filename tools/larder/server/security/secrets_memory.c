@@ -30,11 +30,6 @@ enum { RETRY_MS = 60 * 1000 };
  * process needs it, because it has no --token, and the operator's files may have changed. */
 static struct buf last_secret;
 
-static bool is_strong(const struct buf *password)
-{
-    return store_backup_judge_password(buf_text(password)) == BACKUP_KEYS_ENCRYPTED;
-}
-
 /* Creates the directory, and makes it the machine's secrets directory. Its name follows from the
  * machine's ID, so that client.conf stays valid on a disk that is too full for a new one. */
 static bool create_directory(struct machine *machine)
@@ -65,7 +60,7 @@ void secrets_memory_choose(struct machine *machine)
 {
     const struct server_options *options = machine->options;
     const struct memory_facts facts = {
-        .has_strong_password = is_strong(&machine->root_key.secret),
+        .has_strong_password = secrets_copy_is_strong_password(&machine->root_key.secret),
         .has_option = options->settings[SETTING_SECRETS_DIR] != NULL,
         .is_service = options->state_file != NULL,
         .is_setup_only = options->setup_only,
@@ -244,7 +239,7 @@ static bool fill_directory(struct machine *machine)
 static bool check_strength(const struct machine *machine)
 {
     const struct root_key *root = &machine->root_key;
-    if (!machine->memory.is_on || !root->name || is_strong(&root->secret))
+    if (!machine->memory.is_on || !root->name || secrets_copy_is_strong_password(&root->secret))
         return true;
 
     output_error("%s needs at least %d characters, because the root password protects the store's "
@@ -313,7 +308,7 @@ const struct buf *secrets_memory_password(const struct machine *machine)
     const struct buf *given = &machine->root_key.secret, *former = &machine->memory.former_password;
     if (given->len)
         return given;
-    return is_strong(former) ? former : &none;
+    return secrets_copy_is_strong_password(former) ? former : &none;
 }
 
 void secrets_memory_save(struct machine *machine)
